@@ -1,4 +1,4 @@
-//! How one replica of a partition is replaced by another, while it serves (Raft §6). `specs/moves.md` says why it is safe.
+//! How one replica of a partition is replaced by another, while it serves (Raft §6). `specs/membership.md` says why it is safe.
 //!
 //! ```text
 //!   n0 n1 n2  -->  n0 n1 n2, n3 catches up  -->  n0 n1 n2 with n0 n1 n3  -->  n0 n1 n3

@@ -1,4 +1,4 @@
-//! Whether a replica may count. `specs/rebuild.md` has the argument.
+//! Whether a replica may count. `specs/membership.md` has the argument.
 //!
 //! **A replica votes, campaigns, acknowledges and confirms only if it has forgotten nothing since its last
 //! *rebuild*.** Whatever may have made the replica forget begins a rebuild; a restart alone does not. The
@@ -18,6 +18,8 @@
 //! - this file: the rule ([`Step::is_voting`]), and the one way to begin a rebuild ([`Step::begin_rebuild`])
 //! - `rollback_check.rs`: a replica that starts asks the members what it had promised, and so notices a disk
 //!   rollback
+//! - `claims.rs`: what a replica records about its peers' disks, to answer that question
+//! - `answers.rs`: the forms of votes and acknowledgements that a lost disk cannot falsify
 //! - `promotion.rs`: how a learner becomes a voter
 //! - `startup.rs`: what a node tells a replica that starts
 //! - `empty_disk.rs`: how empty replicas begin in a cluster that a program before wire version 15 has
@@ -25,13 +27,15 @@
 //!
 //! `katakv_policy` has the rules of the node around the replica: its bootstrap, its data directory, and its late messages.
 
+mod answers;
+mod claims;
 mod empty_disk;
 pub(crate) mod promotion;
 pub(crate) mod rollback_check;
 pub(crate) mod startup;
 
 use crate::step::Step;
-use crate::{EntryId, Epoch, Log, Membership, Rules, Store};
+use crate::{Branch, EntryId, Epoch, Log, Membership, Rules, Store, Timer};
 use serde::{Deserialize, Serialize};
 
 /// What the caller has told a replica since it started, for rebuilds and for its first elections.
@@ -52,6 +56,28 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// Whether this replica votes, campaigns, acknowledges entries and confirms leaders.
     pub(crate) fn is_voting(&self) -> bool {
         self.rules.is_voter(self.node.membership()) && self.has_checked_rollback()
+    }
+
+    /// The election timer has fired at a replica that may not campaign. During its rollback check, the replica
+    /// repeats its questions. A learner waits for a leader, however long that takes.
+    pub(crate) fn on_timeout_without_vote(&mut self) {
+        if !self.has_checked_rollback() {
+            return self.ask_again();
+        }
+        self.rules.reached(Branch::LearnerWaits);
+        let leader = self.node.leader();
+        self.follow(None);
+        // The learner may have campaigned before it detected a disk rollback. Then it is alone in its epoch, and
+        // ignores the group's leader. Its pre-votes bring the others to its epoch. The learner does not count
+        // their answers.
+        let has_campaigned = self.node.hard.vote == Some(self.node.id());
+        // A joining replica whose move was undone learns of its removal from the answer to a pre-vote. The last
+        // leader is asked, too, because the joining replica's log may not list that node as a member.
+        let may_be_removed = self.node.allows_moves() && !self.node.is_empty_learner();
+        if has_campaigned && self.node.members().contains(self.node.id()) || may_be_removed {
+            self.send_pre_votes(leader);
+        }
+        self.arm(Timer::Election);
     }
 
     /// Makes the replica a learner, under a new rebuild id. The log stays: leaders wrote its entries, and a

@@ -31,8 +31,8 @@ use crate::election::campaign::insert;
 use crate::node::rename_keys;
 use crate::step::Step;
 use crate::{
-    Branch, Config, EntryId, EpochHistory, HardState, Index, Legacy, Log, Members, Message, Node, NodeId,
-    PeerClaim, Rules, Store, Timer,
+    Branch, Config, EntryId, EpochHistory, HardState, Legacy, Log, Members, Message, Node, NodeId, PeerClaim,
+    Rules, Store, Timer,
 };
 use serde::{Deserialize, Serialize};
 use std::cmp::Ordering;
@@ -153,28 +153,6 @@ impl<L, S> Node<L, S> {
 }
 
 impl<L: Log, S> Node<L, S> {
-    /// If this replica leads: the last entry that it counts as being on the disk of `peer`, if there is one.
-    fn counted_copy(&self, peer: NodeId) -> Option<EntryId> {
-        let matched = self.progress_of(peer)?.matched;
-        let epoch = self.log.epoch_at(matched)?;
-        (matched > Index::ZERO).then(|| EntryId::new(epoch, matched))
-    }
-
-    /// What `peer` has claimed, as far as this replica has recorded it.
-    pub fn claim_of(&self, peer: NodeId) -> PeerClaim {
-        self.claims.get(&peer).copied().unwrap_or_default()
-    }
-
-    /// What this replica answers if `peer` asks now. A leader adds the copies that it counts, committed or not. Only a later
-    /// leader could have replaced those, and then the epoch of the question would have deposed this one.
-    pub fn answer_to(&self, peer: NodeId) -> PeerClaim {
-        let mut claim = self.claim_of(peer);
-        if let Some(durable) = self.counted_copy(peer) {
-            claim.durable = claim.durable.max(durable);
-        }
-        claim
-    }
-
     /// Whether the next election timeout counts as time spent waiting for a silent peer. Timeouts count once a quorum has
     /// answered, among the members of the freshest log that the replica knows of.
     pub fn waits_out<R: Rules + ?Sized>(&self, rules: &R) -> bool {
@@ -240,72 +218,6 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             self.on_connected(peer);
         }
         self.arm(Timer::Election);
-    }
-
-    /// The highest index up to `durable` whose entry no later leader can replace, if `peer` has it, too. That is so if the
-    /// entry is committed, or if it is of this epoch and the two replicas are a quorum (Raft §5.4.2).
-    fn irreplaceable(&self, peer: NodeId, durable: Index) -> Index {
-        let node = &*self.node;
-        let is_of_this_epoch = node.log.epoch_at(durable) == Some(node.epoch());
-        let are_quorum = || {
-            node.members()
-                .quorum(|member| member == peer || member == node.id())
-        };
-        if (is_of_this_epoch && are_quorum()) || self.rules.has_legacy(Legacy::RecordsVoidClaims) {
-            durable
-        } else {
-            durable.min(node.commit)
-        }
-    }
-
-    /// A leader has committed more entries, so more of what its followers have acknowledged is irreplaceable.
-    pub(crate) fn record_committed_copies(&mut self) {
-        for peer in self.node.peers() {
-            if let Some(matched) = self.node.counted_copy(peer) {
-                self.record_claim(peer, false, matched.index);
-            }
-        }
-    }
-
-    /// Records what a peer claims in the present epoch: a vote, or that its disk has what is in this log up
-    /// to `durable`.
-    pub(crate) fn record_claim(&mut self, peer: NodeId, voted: bool, durable: Index) {
-        let durable = self.irreplaceable(peer, durable);
-        if let Some(of) = self.node.log.epoch_at(durable)
-            && self.node.config.limits.recall_attempts > 0
-        {
-            let epoch = self.node.epoch();
-            let durable = EntryId::new(of, durable);
-            let known = self.node.claims.entry(peer).or_default();
-            if known.epoch < epoch && self.rules.has_legacy(Legacy::ExcusesEarlierEpochs) {
-                *known = PeerClaim::default();
-            }
-            known.add(PeerClaim {
-                epoch,
-                voted,
-                durable,
-            });
-        }
-    }
-
-    /// Adds the replica's new vote or acknowledgement to its rollback check. A late `Promised` will include
-    /// that claim, which must not look lost.
-    pub(crate) fn record_own_claim(&mut self, durable: Index) {
-        let Node {
-            rollback_check,
-            hard,
-            log,
-            ..
-        } = &mut *self.node;
-        if let Some(check) = rollback_check
-            && check.hard.epoch == hard.epoch
-        {
-            check.hard.vote = hard.vote;
-            // The log at startup lacked the entry, or had another one there, which a leader has replaced since.
-            if check.log.epoch_at(durable) != log.epoch_at(durable) {
-                check.log = log.epoch_history(durable);
-            }
-        }
     }
 
     /// A peer has restarted. A removed replica names its successors, although it is a learner.
