@@ -10,3 +10,7 @@ pub(crate) mod quarantine;
 pub(crate) mod recover;
 pub(crate) mod recover_error;
 pub(crate) mod salvage;
+
+pub use self::recover::{Recovery, recover};
+pub use self::recover_error::RecoverError;
+pub use self::salvage::{Salvage, Survivor, salvage};

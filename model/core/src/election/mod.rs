@@ -11,3 +11,6 @@ pub(crate) mod directory;
 mod pending;
 pub(crate) mod pre_vote;
 pub(crate) mod transfer;
+
+pub use self::directory::{Directory, Elected};
+pub use self::transfer::Transfer;

@@ -15,3 +15,5 @@
 pub(crate) mod members;
 pub(crate) mod removal;
 pub(crate) mod stages;
+
+pub use self::stages::MembershipChange;

@@ -14,3 +14,11 @@ pub(crate) mod linearizable;
 pub(crate) mod scan;
 pub(crate) mod session;
 pub(crate) mod stale;
+
+pub use self::fate::{Fate, fate};
+pub use self::keys::Found;
+pub use self::level_status::level_status;
+pub use self::linearizable::{Reads, WaitingRead};
+pub use self::scan::{Scan, ScanPage};
+pub use self::session::{SessionRead, session_read};
+pub use self::stale::stale_read;

@@ -34,6 +34,9 @@ pub(crate) mod promotion;
 pub(crate) mod rollback_check;
 pub(crate) mod startup;
 
+pub use self::promotion::rebuild;
+pub use self::startup::{Arrival, Joined, StartFact, Startup};
+
 use crate::step::Step;
 use crate::{Branch, EntryId, Epoch, Log, Membership, Rules, Store, Timer};
 use serde::{Deserialize, Serialize};

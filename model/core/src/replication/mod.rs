@@ -12,3 +12,6 @@ pub(crate) mod follower;
 pub(crate) mod leader;
 pub(crate) mod log;
 pub(crate) mod snapshots;
+
+pub use self::epoch_history::EpochHistory;
+pub use self::log::Log;

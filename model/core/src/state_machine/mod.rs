@@ -17,3 +17,15 @@ pub(crate) mod mem_log;
 pub(crate) mod mem_store;
 mod overdue;
 pub(crate) mod store;
+
+pub use self::absence::{Absence, Absences};
+pub use self::apply::{Change, decimal};
+pub use self::client_table::{
+    ClientRecord, ClientTable, ClientUpdate, IdempotentWrite, WRITES_IN_FLIGHT_MAX, WriteId, WriteResult,
+};
+pub use self::deadlines::Deadlines;
+pub use self::deduplication::Unapplied;
+pub use self::expiry::{Expiry, LOG_TIME_AHEAD_MAX_MS};
+pub use self::mem_log::{MemLog, bounded};
+pub use self::mem_store::MemStore;
+pub use self::store::Store;
