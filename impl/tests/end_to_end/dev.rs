@@ -202,21 +202,22 @@ async fn children_end_with_dev_and_the_next_dev_goes_on_with_the_data() {
 
 #[tokio::test]
 async fn a_cluster_that_is_deleted_and_made_again_issues_no_version_twice() {
-    let home = tempfile::tempdir().unwrap();
-    let data = home.path().join("data");
-    let variables = [("HOME", home.path().display().to_string())];
     let mut epochs = Vec::new();
     for _ in 0..2 {
-        let mut dev = Dev::start_in(&variables, "", &data).await;
+        // Nothing is left of the cluster before, as in a new container.
+        let data = tempfile::tempdir().unwrap();
+        let mut dev = Dev::start(data.path()).await;
         let client = Client::with_router(dev.address(0).into(), long_timeout());
         let mut session = Session::default();
         let written = client.put(&mut session, "k", "v", AckLevel::Quorum).await;
         epochs.push(written.unwrap().at.epoch.0);
         signal("-TERM", dev.process.id());
         assert!(dev.process.wait().unwrap().success());
-        std::fs::remove_dir_all(&data).unwrap();
     }
-    assert!(epochs[0] < 1000 && epochs[1] > 1000, "{epochs:?}");
+    assert!(
+        epochs.iter().all(|epoch| *epoch > 1000) && epochs[0] != epochs[1],
+        "{epochs:?}"
+    );
 }
 
 #[tokio::test]

@@ -1,7 +1,6 @@
 //! Where a local cluster is: its directory, its addresses and its configuration file.
 
 use super::cluster_file::{Addresses, ClusterFile};
-use super::machine;
 use crate::cli::config;
 use crate::cli::exit::CliError;
 use katakv_client::client::{Client, ClientOptions};
@@ -176,8 +175,6 @@ impl Layout {
     /// Initializes the nodes, if none of them has any data, or an earlier attempt has not come to its end. If only some
     /// have none, these have lost it.
     fn initialize(&self) -> Result<(), CliError> {
-        // The first cluster in a directory has the ids of the manual's examples. A later one must not issue its versions again.
-        let skips_epochs = machine::note_first_cluster_in(&self.data).is_err();
         let unfinished = self.data.join(UNFINISHED);
         let is_new = |id| directory::is_empty(&self.node_data(id)).unwrap_or(false);
         if !unfinished.exists() && !(0..self.nodes.len()).all(is_new) {
@@ -188,7 +185,7 @@ impl Layout {
             let config = self.server_config(id);
             let options = InitOptions {
                 waits_for_all: true,
-                skips_epochs,
+                skips_epochs: true,
                 layout: None,
             };
             match Driver::init_with(&config.data, config.driver(), options) {

@@ -1,9 +1,7 @@
 //! What `katakv dev` needs to know of its machine, which may be a laptop or a container.
 
 use rustix::process::{Resource, getrlimit, setrlimit};
-use std::fs::{self, File};
 use std::path::Path;
-use std::{env, io};
 
 /// macOS allows no more, whatever its hard limit says. Its default is 256.
 const FILES_WANTED: u64 = 10_240;
@@ -24,16 +22,6 @@ pub(super) fn reserve_bytes(dir: &Path, reserves: [u64; 2]) -> u64 {
         .into_iter()
         .find(|reserve| (..free / 2).contains(reserve))
         .unwrap_or(0)
-}
-
-/// Notes that a cluster runs in `dir`. Fails unless it is the first one there, as far as this user's notes show. They are
-/// outside `dir`, so they outlive its deletion.
-pub(super) fn note_first_cluster_in(dir: &Path) -> io::Result<()> {
-    let home = env::home_dir().ok_or(io::ErrorKind::NotFound)?;
-    let notes = home.join(".local/state/katakv/dev");
-    fs::create_dir_all(&notes)?;
-    let name = crc32c::crc32c(dir.canonicalize()?.as_os_str().as_encoded_bytes());
-    File::create_new(notes.join(format!("{name:08x}"))).map(drop)
 }
 
 #[cfg(test)]
