@@ -80,12 +80,12 @@ impl Coverage {
 
     /// Records the edges of the model's path, starting at the step with index `first`. Skips the setup steps
     /// (the prelude), which come before the initial state and so are not in the state graph.
-    fn add_edges(&mut self, scope: &str, model: &ModelRun, first: usize) {
+    fn add_edges(&mut self, model: &ModelRun, first: usize) {
         for (taken, step) in model.path.iter().enumerate().skip(first.max(model.prelude.len())) {
             let before = model.state_after(taken);
             let names = before.canonical_renaming(model.cluster.scope.symmetry);
             let edge = (
-                scope.to_owned(),
+                model.cluster.scope.name.to_owned(),
                 before.digest(),
                 step.action.renamed(names).to_string(),
             );
@@ -280,7 +280,7 @@ impl Harness {
         if self.runs_client && !runs_mutant {
             self.coverage.client_requests += client::replay(model)?;
         }
-        self.coverage.add_edges(&trace.scope, model, shared);
+        self.coverage.add_edges(model, shared);
         self.coverage.times.push((steps, started.elapsed()));
         self.coverage.steps += steps;
         self.coverage.traces += 1;

@@ -139,9 +139,6 @@ fn run(command: Command, name: &str, junit: Option<&Path>) -> anyhow::Result<Ver
             guarantee,
             json,
         } => {
-            scopes::Guarantee::namesake_hint(&what, "katakv-conformance check")
-                .into_iter()
-                .for_each(note);
             let selection = scopes::Selection::new(guarantee, &what)?;
             let (part, verdict) = guarantee::check_selection(&selection, report, !json);
             of_search = Some(verdict);

@@ -8,7 +8,7 @@ use super::{endings, generated, server_steps, servers};
 use crate::machine::{self, ensure_no_trouble};
 use anyhow::{Context, ensure};
 use katakv_model_actors::process::terminal::{ParallelProgress, note};
-use katakv_model_actors::scopes::{Guarantee, Selection};
+use katakv_model_actors::scopes::Selection;
 use katakv_model_actors::{Scope, scopes};
 use katakv_model_search::shard::Shard;
 use katakv_model_search::watchdog;
@@ -107,14 +107,9 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
     let from_file = from_file.map(|all| Vec::from_iter(all.into_iter().map(|claimed| claimed.trace)));
     let scopes = match &from_file {
         Some(traces) => counted_scopes(traces)?,
-        None => {
-            Guarantee::namesake_hint(&selection.scopes, "katakv-conformance replay")
-                .into_iter()
-                .for_each(note);
-            Selection::in_order(selection.guarantee, &selection.scopes)?
-                .with(&selection.with.join(","), |scope| scope)?
-                .announced()
-        }
+        None => Selection::in_order(selection.guarantee, &selection.scopes)?
+            .with(&selection.with.join(","), |scope| scope)?
+            .announced(),
     };
     let mut suites = Vec::new();
     for scope in scopes {

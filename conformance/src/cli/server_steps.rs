@@ -164,6 +164,7 @@ mod tests {
             "replay",
             "replay --guarantee=failover",
             "replay replication",
+            "replay failover",
             "replay --shard=2/9",
         ] {
             assert_eq!(count(line), WALKS, "{line}");

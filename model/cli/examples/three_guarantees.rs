@@ -23,7 +23,7 @@
 //! own [`Rules`]. The tests at the end of this file do the latter.
 //!
 //! Nothing crashes here, and disks sync at once. The full model in `model/actors` adds those faults and more:
-//! `katakv-model check --guarantee failover`.
+//! `katakv-model check failover`.
 
 use clap::{Parser, ValueEnum};
 use katakv_core::session::{self, Next, Read, Token};

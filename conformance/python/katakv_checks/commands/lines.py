@@ -104,6 +104,7 @@ def model() -> Iterator[str]:
     )
     yield from each("katakv-model check", small, questions, JSON)
     yield from each("katakv-model find", small, ("'n0.commit > 1'", "'n0.epoch > 1'", "'('"), JSON)
+    yield "katakv-model find failover n0.serves --json"
     yield from each("katakv-model mutants", ("commit-on-one-copy", "unknown"), ("", "--trace", "--json"))
     uses = ("diagram t.trace -o t.svg", "diagram t.trace -o t.itf.json", "check --from t.trace --json")
     yield from each("katakv-model find", small, "'n0.commit > 1' -o t.trace >out; katakv-model", uses)

@@ -54,8 +54,7 @@ const NOT_GENERATED: [&str; 6] = ["scopes", "with", "traces", "expect", "trace",
 /// Which traces are replayed.
 #[derive(Debug, Default, clap::Args)]
 pub struct TraceSelection {
-    /// Replay every edge of these scopes: names, or TOML files. `replication` and `read-your-writes` stand
-    /// for the scopes of that guarantee.
+    /// Replay every edge of these scopes: names, or TOML files. The name of a guarantee stands for its own scopes.
     #[arg(value_name = "SCOPE", value_parser = scope_name, default_values = REPLAYED)]
     pub scopes: Vec<String>,
     /// Replay every edge of this guarantee's own scopes: replication, failover or read-your-writes. To replay a

@@ -37,8 +37,7 @@ Examples:
   katakv-conformance report page          the main job, and its results as page/index.html
   katakv-conformance replay --generated   the named tests of the three guarantees
   katakv-conformance replay tiny          replay every edge of one scope on real nodes
-  katakv-conformance replay --guarantee failover
-                                          every edge of a guarantee's own scopes
+  katakv-conformance replay failover      every edge of a guarantee's own scopes
   katakv-conformance replay --traces FILE
                                           a counterexample or another trace, on real nodes
   katakv-conformance test -- COMMAND...   your own implementation of a replica, stage by stage

@@ -1,4 +1,5 @@
-//! The scope `two-failovers`, which had only one failover up to 0.7.0.
+//! Scopes that earlier releases knew by another name, or with other budgets: `two-failovers` had only one failover
+//! up to 0.7.0.
 //!
 //! A user's scope file and a stored trace say only how they differ from a built-in scope. To keep their meaning, a
 //! file always extends the former budgets, and a trace gets them if its steps are not possible with today's.
@@ -9,6 +10,16 @@ use crate::world::scope::Scope;
 
 const NAME: &str = "two-failovers";
 const FORMER_BUDGETS: &str = "pre_votes=3,writes=2";
+
+/// Up to 0.9.0, the scope `crash-and-failover` was called `failover`. Stored files and addresses still name it so.
+/// A command that also takes guarantees looks for those first.
+pub(super) fn present_name(name: &str) -> &str {
+    if name.trim().eq_ignore_ascii_case("failover") {
+        "crash-and-failover"
+    } else {
+        name
+    }
+}
 
 /// The scope that `name` stood for up to 0.7.0. `scope` is the one that it stands for today.
 pub(crate) fn with_former_bounds(scope: Scope, name: &str) -> Scope {

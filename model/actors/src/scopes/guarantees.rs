@@ -193,22 +193,9 @@ impl Guarantee {
         })
     }
 
-    /// Looks up a guarantee whose name the user gave in place of a scope. A scope or a file of the same name
-    /// takes precedence, so `failover` returns `None`.
+    /// Looks up a guarantee whose name the user gave in place of a scope. A file of the same name takes precedence.
     pub fn in_place_of_scope(name: &str) -> Option<&'static Guarantee> {
-        let is_taken = super::among(&super::ALL, name.trim()).is_some() || Path::new(name).is_file();
-        Guarantee::named(name).ok().filter(|_| !is_taken)
-    }
-
-    /// A sentence for a user who has named a scope, and may have meant the guarantee of the same name.
-    pub fn namesake_hint(names: &[String], command: &str) -> Option<String> {
-        let mut scopes = names
-            .iter()
-            .filter(|name| Guarantee::in_place_of_scope(name).is_none());
-        let name = scopes.find_map(|name| Guarantee::named(name).ok())?.name;
-        Some(format!(
-            "`{name}` alone is one scope. For the guarantee, run `{command} --guarantee {name}`."
-        ))
+        Guarantee::named(name).ok().filter(|_| !Path::new(name).is_file())
     }
 
     /// Whether `scope` is one of the guarantee's, even if the user has changed its bounds.

@@ -29,7 +29,7 @@ macro_rules! files {
 /// A scope comes after the one that it extends.
 const FILES: &[(&str, &str)] = &files! {
     "tiny" "takeover" "epochs" "votes" "succession" "client" "client-writes" "reader" "two-clients"
-    "client-newest" "push" "failover"
+    "client-newest" "push" "crash-and-failover"
     "pipeline" "duplicating" "overtaken" "heartbeats" "catchup" "main" "three-epochs" "bounded" "storm"
     "streams" "pre-vote" "quorum" "quorum-disks" "compaction" "compaction-crash" "snapshot" "transactions"
     "versions" "fate" "reads" "read-rounds" "read-maintenance" "read-crash" "transfer"
@@ -124,14 +124,10 @@ pub fn find(name: &str) -> Option<Scope> {
 /// As [`find`], with the reason if there is no such scope.
 pub fn by_name(name: &str) -> Result<Scope, ScopeError> {
     let (root, bounds) = bounds::split(name);
+    let root = corrected::present_name(root);
     let unknown = || {
         let mut known = names();
-        known.extend(
-            GUARANTEES
-                .iter()
-                .map(|it| it.name)
-                .filter(|name| !is_built_in(name)),
-        );
+        known.extend(GUARANTEES.iter().map(|it| it.name));
         ScopeError(suggest::unknown("scope", root, &known, "`katakv-model scopes`"))
     };
     // Reject a guarantee's name. If one of its scopes were picked silently, the user would take the result as

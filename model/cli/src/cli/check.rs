@@ -137,7 +137,6 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         long_paths: long_paths.collect(),
         reached: &own.reached,
         hint: client_steps_hint(expressions, &scopes),
-        namesake: args.namesake_hint(),
         mutant: prefix.mutant,
         never_triggered,
     };
@@ -213,7 +212,6 @@ fn check_safety(
             say(line);
         }
     };
-    args.namesake_hint().into_iter().for_each(print_line);
     print_line(table::scope_titles());
     // One violation decides the verdict on a guarantee, and a broken protocol may make the other scopes huge.
     let stops_early = is_brief && selection.guarantees.len() == 1;

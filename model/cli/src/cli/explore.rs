@@ -6,7 +6,7 @@ use super::scope_args::{Limits, With};
 use super::{FAILURE, USAGE, error, interrupt};
 use clap::ArgGroup;
 use katakv_model::expression::Cel;
-use katakv_model_actors::process::terminal::{ParallelProgress, note, say};
+use katakv_model_actors::process::terminal::{ParallelProgress, say};
 use katakv_model_actors::process::text_file;
 use katakv_model_actors::scopes::Guarantee;
 use katakv_model_actors::{Cluster, ScopeSet};
@@ -38,7 +38,7 @@ protocol. \"Save this path\" gives a file for --trace.
 Examples:
   katakv-model explore                                the start page
   katakv-model explore tiny                           a scope; every possible action is a link
-  katakv-model explore --guarantee failover           the page of a guarantee
+  katakv-model explore failover                       the page of a guarantee
   katakv-model explore failover::logs_diverge         a generated test
   katakv-model explore --mutant vote-not-persisted    a mutant, at the end of its counterexample
   katakv-model explore tiny --always 'n1.epoch == 0'  with a property of your own
@@ -52,7 +52,7 @@ Exit codes:
 #[command(group = ArgGroup::new("about").multiple(true).requires("opened")
     .args(["with", "actors", "states", "always", "only", "show"]))]
 pub(crate) struct Args {
-    /// The name of a scope or of a generated test, or a scope's TOML file. Without a scope, a mutant or a trace, the start page opens.
+    /// The name of a guarantee, a scope or a generated test, or a scope's TOML file. Without a scope, a mutant or a trace, the start page opens.
     scope: Option<String>,
     /// Open a guarantee's page: replication, failover or read-your-writes. With a mutant, bounds, expressions or
     /// --actors, explore one of its scopes instead.
@@ -145,9 +145,6 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
             .map_err(|problem| error(FAILURE, problem))?;
         return Ok(ExitCode::SUCCESS);
     }
-    Guarantee::namesake_hint(args.scope.as_slice(), "katakv-model explore")
-        .into_iter()
-        .for_each(note);
     let test = args.test()?;
     let (path, mut about) = target(args, test)?;
     interrupt::ends_with("the Explorer is stopped");

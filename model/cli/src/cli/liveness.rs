@@ -26,7 +26,7 @@ is beyond the assumptions, and these properties leave it out.
 
 Examples:
   katakv-model liveness                               all built-in ones, with a server's limits
-  katakv-model liveness --guarantee failover          the property of one guarantee
+  katakv-model liveness failover                      the property of one guarantee
   katakv-model liveness 'a move ends' --with undos=1  one of them, with other bounds
   katakv-model liveness --mutant waits-for-every-peer --explore
                                                       a counterexample in the Explorer

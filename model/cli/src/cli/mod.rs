@@ -61,7 +61,7 @@ In each scope it visits every reachable state, and evaluates every property ther
 
 Check a guarantee:
   katakv-model check replication                      its safety, in every state of its scopes
-  katakv-model check --guarantee failover             plain `failover` is one scope
+  katakv-model check failover
   katakv-model check read-your-writes
   katakv-model liveness                               what must happen once the faults stop
 

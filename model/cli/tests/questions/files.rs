@@ -164,6 +164,27 @@ fn prove_prints_its_text_or_its_questions() {
 }
 
 #[test]
+fn failover_means_the_renamed_scope_where_one_scope_is_needed() {
+    let today = "crash-and-failover";
+    let text = "scope: failover\n1. a client writes at n0, to be acknowledged at level leader\n";
+    let trace = read(text).unwrap().remove(0);
+    assert_eq!((&*trace.scope, trace.steps.len()), (today, 1));
+
+    let json = serde_json::to_string(&trace).unwrap().replace(today, "failover");
+    assert_eq!(read(json).unwrap()[0].cluster().unwrap().scope.name, today);
+
+    let with_bounds = "crash-and-failover with writes=1";
+    assert_eq!(scope("failover with writes=1").name, with_bounds);
+    assert_eq!(
+        parsed("extends = 'failover'\nwrites = 1").unwrap().name,
+        with_bounds
+    );
+
+    let found: Value = serde_json::from_str(&run(&["find", "failover", "n0.serves", "--json"], 0)).unwrap();
+    assert_eq!(found["scope"], today);
+}
+
+#[test]
 fn a_folder_does_not_hide_the_scope_of_its_name() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::create_dir(folder.path().join("base")).unwrap();

@@ -271,7 +271,7 @@ fn without_a_violation_a_scope_is_listed_even_if_a_limit_stops_it_at_once() {
 }
 
 #[test]
-fn a_guarantee_is_a_name_and_failover_alone_stays_a_scope() {
+fn the_name_of_a_guarantee_selects_its_scopes() {
     let searched = |name: &str| {
         let (_, json, _) = output(&[
             "check",
@@ -291,18 +291,9 @@ fn a_guarantee_is_a_name_and_failover_alone_stays_a_scope() {
                 .to_owned()
         }))
     };
-    assert_eq!(searched("replication"), GUARANTEES[0].scopes);
-    assert_eq!(searched("--guarantee=failover"), GUARANTEES[1].scopes);
-    assert_eq!(searched("failover"), ["failover"]);
-    let text = run(&["check", "failover", "--with", "epochs=1,crashes=0"], 0);
-    assert_says(
-        text.lines().last().unwrap(),
-        &[
-            "No property is violated",
-            "`failover` alone is one scope",
-            "`katakv-model check --guarantee failover`",
-        ],
-    );
+    assert_eq!(searched("--guarantee=replication"), GUARANTEES[0].scopes);
+    assert_eq!(searched("failover"), GUARANTEES[1].scopes);
+    assert_eq!(searched("crash-and-failover"), ["crash-and-failover"]);
     for name in ["read-your-writes", "--guarantee=read-your-writes"] {
         let text = run(&["liveness", name, "--with", "epochs=1"], 0);
         assert!(

@@ -37,7 +37,7 @@ fn loses_a_write((scope, with): (&str, &str), choose: Choice) -> bool {
 
 /// A deposed leader may have a longer log than its successor.
 const LONG_TAIL: (&str, &str) = (
-    "failover",
+    "crash-and-failover",
     "network=Ordered,disks=Immediate,crashes=0,writes=3,levels=[Quorum]",
 );
 
@@ -45,7 +45,10 @@ const LONG_TAIL: (&str, &str) = (
 fn the_log_that_is_kept_has_every_write_that_it_promises() {
     for scope in [
         LONG_TAIL,
-        ("failover", "network=Ordered,writes=1,levels=[Quorum,All]"),
+        (
+            "crash-and-failover",
+            "network=Ordered,writes=1,levels=[Quorum,All]",
+        ),
         ("rebuild-quorum", "heartbeats=1,writes=1,levels=[Quorum,All]"),
         ("move-writes", "epochs=1,levels=[Quorum]"),
     ] {

@@ -10,7 +10,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     name: "acknowledge-before-sync",
     description: "the leader acknowledges a write before syncing it to its disk",
     source: "Pillai et al., All File Systems Are Not Created Equal, OSDI 2014",
-    scope: "failover",
+    scope: "crash-and-failover",
     rules: &AcknowledgeBeforeSync,
     caught_by: CaughtBy::Properties(&["leader acknowledgements durable"]),
 };

@@ -10,7 +10,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     name: "append-acknowledged-before-sync",
     description: "a follower acknowledges an entry before syncing it to its disk",
     source: "Raft §5, figure 2: persistent state is updated before responding",
-    scope: "failover",
+    scope: "crash-and-failover",
     rules: &AppendAcknowledgedBeforeSync,
     caught_by: CaughtBy::Properties(&["quorum acknowledgements durable"]),
 };

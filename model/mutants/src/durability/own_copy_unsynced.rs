@@ -11,7 +11,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     name: "own-copy-unsynced",
     description: "the leader counts its own copy of a write towards the majority before syncing it to its disk",
     source: "Ongaro, thesis, §10.2.1",
-    scope: "failover",
+    scope: "crash-and-failover",
     rules: &OwnCopyUnsynced,
     caught_by: CaughtBy::Properties(&["quorum acknowledgements durable"]),
 };

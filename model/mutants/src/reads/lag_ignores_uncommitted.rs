@@ -10,7 +10,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     name: "lag-ignores-uncommitted",
     description: "a replica leaves entries out of its reported lag unless it knows that they are committed",
     source: "MySQL's Seconds_Behind_Master, which is zero on a replica that is cut off",
-    scope: "failover",
+    scope: "crash-and-failover",
     rules: &LagIgnoresUncommitted,
     caught_by: CaughtBy::Properties(&["stale reads report their lag"]),
 };

@@ -11,7 +11,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     description: "a replica checks only that it has applied the index of the client's write, and not that the entry \
                   there is that write",
     source: "sequence numbers as tokens, which survive a failover",
-    scope: "failover",
+    scope: "crash-and-failover",
     rules: &NoOwnerCheck,
     caught_by: CaughtBy::Properties(&["no silent loss"]),
 };

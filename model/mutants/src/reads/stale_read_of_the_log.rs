@@ -10,7 +10,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     name: "stale-read-of-the-log",
     description: "a replica claims that its answer reflects its whole log, although it has not applied all of it",
     source: "Terry 2013: a consistent prefix has committed entries only, in order",
-    scope: "failover",
+    scope: "crash-and-failover",
     rules: &StaleReadOfTheLog,
     caught_by: CaughtBy::Properties(&["stale reads report their lag"]),
 };

@@ -9,7 +9,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     name: "commit-on-one-copy",
     description: "the leader commits an entry as soon as one disk has it, without waiting for a majority",
     source: "Raft §5.3",
-    scope: "failover",
+    scope: "crash-and-failover",
     rules: &CommitOnOneCopy,
     caught_by: CaughtBy::Properties(&["quorum acknowledgements durable", "state machine safety"]),
 };

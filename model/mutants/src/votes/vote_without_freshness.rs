@@ -9,7 +9,7 @@ pub(crate) const MUTANT: Mutant = Mutant {
     name: "vote-without-freshness",
     description: "a replica votes for a candidate whose log is behind its own",
     source: "Raft §5.4.1",
-    scope: "failover",
+    scope: "crash-and-failover",
     rules: &VoteWithoutFreshness,
     caught_by: CaughtBy::Properties(&["leader completeness"]),
 };

@@ -15,8 +15,8 @@ use std::process::ExitCode;
 #[command(after_help = "\
 Examples:
   katakv-model check                                  the quick scopes
-  katakv-model check read-your-writes                 one guarantee; `replication` is another
-  katakv-model check --guarantee failover             the third; plain `failover` is one scope
+  katakv-model check failover                         a guarantee; `replication` and
+                                                      `read-your-writes` are the others
   katakv-model check standard                         what CI checks: some minutes
   katakv-model check tiny votes --coverage            two scopes, and the branches, messages and
                                                       faults that they cover
@@ -179,10 +179,6 @@ impl Args {
             .map(|scope| self.limits.on(scope))
             .collect();
         Ok(selection)
-    }
-
-    pub(super) fn namesake_hint(&self) -> Option<String> {
-        Guarantee::namesake_hint(&self.what, "katakv-model check")
     }
 
     /// Whether the screens of the guarantees take the place of the tables of all scopes and properties.

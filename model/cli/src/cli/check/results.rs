@@ -31,8 +31,6 @@ pub(super) struct Results<'a> {
     pub(super) long_paths: Vec<String>,
     /// A sentence on an expression that may not mean what the user expects.
     pub(super) hint: Option<String>,
-    /// The sentences for a user who has named a scope, and may have meant the guarantee of the same name.
-    pub(super) namesake: Option<String>,
     pub(super) mutant: Option<&'static Mutant>,
     /// The sentence that says so, if the search had a mutant that changed nothing.
     pub(super) never_triggered: Option<String>,
@@ -106,10 +104,7 @@ impl Results<'_> {
         // A guarantee and the user's own properties end with verdicts of their own.
         if self.verdict() == Verdict::Holds && self.guarantees.is_empty() && self.outcomes.is_empty() {
             let states = grouped(self.reports.iter().map(|report| report.unique).sum());
-            let namesake = String::from_iter(self.namesake.iter().map(|hint| format!(" {hint}")));
-            blocks.push(format!(
-                "No property is violated in any of {states} states.{namesake}\n"
-            ));
+            blocks.push(format!("No property is violated in any of {states} states.\n"));
         }
         if let Some(Mutant {
             name,
