@@ -50,7 +50,7 @@ async fn fail_over(
         before.at
     ));
 
-    processes.kill(old_leader)?;
+    processes.nodes.kill(old_leader);
     let killed = Instant::now();
     let value = format!("after {round}");
     let after = write(&client, session, KEY, &value).await?;

@@ -6,11 +6,11 @@ use katakv::client::{Client, ClientOptions, WriteResponse};
 use katakv::placement::{self, Placement};
 use katakv::session::Session;
 use katakv_core::{AckLevel, NodeId, Partition};
-use katakv_platform::loopback::unused_addresses;
 use katakv_server::child::Child;
+use katakv_server::local_nodes::LocalNodes;
 use katakv_wire::wire::PartitionStatus;
-use std::fs::File;
 use std::net::{Ipv4Addr, SocketAddr, TcpStream, UdpSocket};
+use std::ops::{Deref, DerefMut};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -25,7 +25,7 @@ fn long_timeout() -> ClientOptions {
 }
 
 /// A `katakv` process. It is killed when this is dropped.
-pub struct Process(Child);
+pub struct Process(pub Child);
 
 impl Process {
     pub fn start(command: &str) -> Process {
@@ -75,22 +75,26 @@ pub fn free_ports(count: u16) -> u16 {
     blocks.find(is_ours).expect("some ports are free")
 }
 
-/// A paused process. It goes on when this is dropped.
-pub struct Paused(u32);
+/// Nodes of one cluster that run `katakv serve`, and their configuration file.
+pub struct Nodes<const N: usize = 3> {
+    local: LocalNodes<N>,
+    _dir: tempfile::TempDir,
+    /// Whether they use TLS.
+    is_secure: bool,
+}
 
-impl Drop for Paused {
-    fn drop(&mut self) {
-        signal("-CONT", self.0);
+impl<const N: usize> Deref for Nodes<N> {
+    type Target = LocalNodes<N>;
+
+    fn deref(&self) -> &LocalNodes<N> {
+        &self.local
     }
 }
 
-/// Nodes of one cluster, some of them running, and their configuration file.
-pub struct Nodes<const N: usize = 3> {
-    dir: tempfile::TempDir,
-    pub addresses: [SocketAddr; N],
-    running: [Option<Process>; N],
-    /// Whether they use TLS.
-    is_secure: bool,
+impl<const N: usize> DerefMut for Nodes<N> {
+    fn deref_mut(&mut self) -> &mut LocalNodes<N> {
+        &mut self.local
+    }
 }
 
 impl Nodes<3> {
@@ -118,10 +122,10 @@ impl<const N: usize> Nodes<N> {
     }
 
     async fn start_with(is_secure: bool) -> Nodes<N> {
+        let dir = tempfile::tempdir().unwrap();
         let mut nodes = Nodes {
-            dir: tempfile::tempdir().unwrap(),
-            addresses: unused_addresses().unwrap(),
-            running: [const { None }; N],
+            local: LocalNodes::new(dir.path()).unwrap(),
+            _dir: dir,
             is_secure,
         };
         if is_secure {
@@ -146,12 +150,7 @@ impl<const N: usize> Nodes<N> {
 
     /// The configuration file.
     pub fn file(&self) -> PathBuf {
-        self.dir.path().join("cluster.toml")
-    }
-
-    /// The data directory of a node.
-    pub fn data(&self, node: NodeId) -> PathBuf {
-        self.dir.path().join(node.to_string())
+        self.dir.join("cluster.toml")
     }
 
     /// `command` with the options that name the node.
@@ -167,35 +166,27 @@ impl<const N: usize> Nodes<N> {
 
     /// Starts a node that is not running, with the data that it has.
     pub fn restart(&mut self, node: NodeId) {
-        self.start_node(node, "");
+        self.restart_with(node, "");
     }
 
-    /// A process of the cluster: with credentials and a log, if it uses TLS.
-    fn server(&self, command: &str, name: &str) -> Process {
-        if !self.is_secure {
-            return Process::start(command);
+    /// The command of a process of the cluster: with the credentials of `name`, if it uses TLS.
+    fn server(&self, command: &str, name: &str) -> Command {
+        let mut command = katakv(&words(command));
+        if self.is_secure {
+            command.arg("--credentials").arg(self.credentials(name));
         }
-        let log = File::options().create(true).append(true).open(self.log(name));
-        let credentials = self.credentials(name);
-        Process::start_logging(
-            &format!("{command} --credentials {}", credentials.display()),
-            log.unwrap(),
-        )
-    }
-
-    /// What a process of a secure cluster has logged: `node0` or `router`.
-    pub fn log(&self, name: &str) -> PathBuf {
-        self.dir.path().join(format!("{name}.log"))
+        command.arg("--exit-with-parent");
+        command
     }
 
     /// The credentials of a node, the router or a client.
     pub fn credentials(&self, name: &str) -> PathBuf {
-        self.dir.path().join("credentials").join(name)
+        self.dir.join("credentials").join(name)
     }
 
     /// Makes credentials that are missing, or renews some.
     pub async fn certs(&self, options: &str) {
-        let dir = self.dir.path().join("credentials");
+        let dir = self.dir.join("credentials");
         let command = format!("certs {} {options}", dir.display());
         Cli::new("").run(&command, 0).await;
     }
@@ -203,48 +194,28 @@ impl<const N: usize> Nodes<N> {
     /// Starts a node again, with more options.
     pub fn restart_with(&mut self, node: NodeId, options: &str) {
         self.kill(node);
-        self.start_node(node, options);
-    }
-
-    fn start_node(&mut self, node: NodeId, options: &str) {
-        let command = format!("{} {options}", self.command("serve", node));
-        self.running[usize::from(node.0)] = Some(self.server(command.trim(), &format!("node{}", node.0)));
+        let serve = format!("{} {options}", self.command("serve", node));
+        let command = self.server(&serve, &format!("node{}", node.0));
+        self.spawn(node, command).unwrap();
     }
 
     pub fn address(&self, node: NodeId) -> SocketAddr {
         self.addresses[usize::from(node.0)]
     }
 
-    /// The most memory that a node has used since it started, in MiB.
-    pub fn memory_peak_mib(&self, node: NodeId) -> u64 {
-        let process = self.running[usize::from(node.0)].as_ref().unwrap();
-        process.0.memory_peak_mib().unwrap()
-    }
-
     #[track_caller]
     pub fn assert_memory_peak(&self, node: NodeId, mib_max: u64) {
-        let mib = self.memory_peak_mib(node);
+        let mib = self.memory_peak_mib(node).unwrap();
         assert!(mib < mib_max, "{node} has used {mib} MiB");
     }
 
-    /// Kills a node, as `kill -9` does.
-    pub fn kill(&mut self, node: NodeId) {
-        self.running[usize::from(node.0)] = None;
-    }
-
-    pub fn pause(&self, node: NodeId) -> Paused {
-        let process = self.running[usize::from(node.0)].as_ref().unwrap();
-        signal("-STOP", process.0.pid());
-        Paused(process.0.pid())
-    }
-
-    pub fn start_router(&self, listen: SocketAddr) -> Process {
+    pub fn start_router(&self, listen: SocketAddr) -> Child {
         // An election may take long on a busy machine.
         let command = format!(
             "router --config {} --listen {listen} --timeout-ms 60000",
             self.file().display()
         );
-        self.server(&command, "router")
+        Child::start(self.server(&command, "router"), &self.log("router")).unwrap()
     }
 
     /// Commands that ask the nodes without a router.

@@ -149,7 +149,7 @@ async fn a_client_works_on_while_certificates_are_renewed_and_until_its_token_is
         .expect("it uses the new token");
 
     for (name, ..) in servers {
-        let log = fs::read_to_string(nodes.log(name)).unwrap();
+        let log = fs::read_to_string(nodes.log(name.replace("node", "n"))).unwrap();
         let key = fs::read_to_string(nodes.credentials(name).join("key.pem")).unwrap();
         assert!(log.contains("read new credentials"), "{name}: {log}");
         let secrets = key

@@ -29,7 +29,7 @@ pub async fn lone_leader(processes: &mut Processes) -> anyhow::Result<EntryId> {
     let mut session = Session::default();
     let (leader, at) = write_to_lone_leader(processes, &mut session).await?;
     tokio::time::sleep(RECORDING_DELAY).await;
-    processes.kill(leader)?;
+    processes.nodes.kill(leader);
     for node in others(leader) {
         processes.restart(node)?;
     }
@@ -82,9 +82,9 @@ pub async fn paused_leader(processes: &mut Processes) -> anyhow::Result<NodeId> 
     }
     let writers = start_writers(processes, WRITES);
     tokio::time::sleep(RECORDING_DELAY / 4).await;
-    processes.pause(leader)?;
+    processes.nodes.process(leader).pause();
     tokio::time::sleep(ELECTION_DELAY).await;
-    processes.resume(leader)?;
+    processes.nodes.process(leader).resume();
     join_writers(writers).await?;
     Ok(leader)
 }

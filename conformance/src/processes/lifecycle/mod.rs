@@ -49,7 +49,7 @@ async fn run_steps(processes: &mut Processes, on_step: &mut impl FnMut(&str)) ->
 
     let leader = load(processes, WRITES).await?;
     on_step(&format!("{CLIENTS} clients write in all partitions"));
-    processes.kill(leader)?;
+    processes.nodes.kill(leader);
     load(processes, WRITES).await?;
     processes.restart(leader)?;
     wait_until_caught_up(processes, leader).await?;
@@ -66,7 +66,7 @@ async fn run_steps(processes: &mut Processes, on_step: &mut impl FnMut(&str)) ->
     ));
 
     let lost = NodeId((leader.0 + 1) % REPLICAS as u8);
-    processes.kill(lost)?;
+    processes.nodes.kill(lost);
     processes.rebuild(lost)?;
     load(processes, WRITES).await?;
     processes.restart(lost)?;

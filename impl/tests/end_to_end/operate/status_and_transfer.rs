@@ -67,7 +67,7 @@ async fn a_status_of_more_nodes_than_there_can_be_is_no_answer() {
 
 #[tokio::test]
 async fn leadership_moves_to_the_chosen_node_and_writes_follow() {
-    let nodes = Nodes::start().await;
+    let mut nodes = Nodes::start().await;
     let leader = nodes.put("k", "one").await.node;
     let [to, third] = Nodes::others(leader);
     let transfer = |to: NodeId| format!("transfer-leadership {} --to {}", k(), to.0);
@@ -84,7 +84,7 @@ async fn leadership_moves_to_the_chosen_node_and_writes_follow() {
     let wrong = nodes.cli().run("transfer-leadership p3 --to n7", 1).await;
     wrong.notes("n7 does not hold p3: n0, n1 and n2 do");
 
-    let _paused = nodes.pause(third);
+    nodes.process(third).pause();
     let in_vain = nodes.cli_with("--timeout-ms 4000").run(&transfer(third), 5).await;
     in_vain.notes("nothing was changed");
     in_vain.notes("has missed several heartbeats");

@@ -9,19 +9,19 @@ use katakv_testkit::nodes::{Nodes, read};
 
 #[tokio::test]
 async fn a_linearizable_read_includes_the_writes_of_a_later_leader() {
-    let nodes = Nodes::start().await;
+    let mut nodes = Nodes::start().await;
     nodes.put("k", "one").await;
     let (value, leader) = read(&nodes.client(long_timeout()), "k").await;
     assert_eq!(value.as_deref(), Some("one"));
 
-    let paused = nodes.pause(leader);
+    nodes.process(leader).pause();
     let mut others = nodes.addresses;
     others[usize::from(leader.0)] = unused_address();
     Cli::with_nodes(others)
         .with("--timeout-ms 60000")
         .write("put k two")
         .await;
-    drop(paused);
+    nodes.process(leader).resume();
     // The old leader may still think that it leads.
     for (command, printed) in [
         ("get k", "two\n"),

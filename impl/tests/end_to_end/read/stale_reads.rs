@@ -48,7 +48,7 @@ async fn a_reply_to_another_kind_of_read_is_an_error() {
 
 #[tokio::test]
 async fn one_of_three_nodes_answers_and_reports_that_it_knows_no_leader() {
-    let nodes = Nodes::start().await;
+    let mut nodes = Nodes::start().await;
     nodes.put("k", "one").await;
     let at_n2 = "get k --stale --prefer 2";
     let since = Instant::now();
@@ -60,7 +60,7 @@ async fn one_of_three_nodes_answers_and_reports_that_it_knows_no_leader() {
         }
         assert!(since.elapsed() < TEST_TIMEOUT);
     }
-    let _others = [0, 1].map(|node| nodes.pause(NodeId(node)));
+    (0..2).for_each(|node| nodes.process(NodeId(node)).pause());
     loop {
         let got = nodes.cli().run(at_n2, 0).await;
         assert_eq!(got.stdout, "one\n");

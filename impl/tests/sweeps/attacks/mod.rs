@@ -99,7 +99,7 @@ async fn all_attacks_at_once() {
     let address = nodes.address(node);
     let client = || nodes.client(patient());
     WellBehaved::work(client).await.assert_no_failure();
-    println!("memory before: {} MiB", nodes.memory_peak_mib(node));
+    println!("memory before: {} MiB", nodes.memory_peak_mib(node).unwrap());
     for _ in 0..3 {
         let attackers = (
             leave_replies_unread(address, KEY, 24).await,
@@ -112,7 +112,7 @@ async fn all_attacks_at_once() {
         assert_answer(http, "/livez").await;
         drop(attackers);
     }
-    println!("memory at most: {} MiB", nodes.memory_peak_mib(node));
+    println!("memory at most: {} MiB", nodes.memory_peak_mib(node).unwrap());
     nodes.assert_memory_peak(node, MEMORY_MIB_MAX);
 }
 
