@@ -134,3 +134,13 @@ class Cluster:
             return partition["leader"] is not None and len(voters) == running
 
         until("every replica counts", lambda: (now := self.status()) and all(map(is_settled, now["partitions"])))
+
+    def lead(self, partition: int, node: int, *more: object) -> None:
+        """Asks until the node leads the partition."""
+        words = ("transfer-leadership", f"p{partition}", "--to", node, *more)
+        until(f"n{node} leads p{partition}", lambda: self.ask(*words, code=None).returncode == 0)
+
+    def place_leaders(self, *more: object, leader_of: Callable[[int], int] = lambda p: p % len(NODES)) -> None:
+        """Gives each partition its leader. By default they are spread evenly, as the balancer would do in time."""
+        for partition in range(len(self.status()["partitions"])):
+            self.lead(partition, leader_of(partition), *more)

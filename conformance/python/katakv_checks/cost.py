@@ -56,8 +56,7 @@ def start(cluster: Cluster, katakv: Path, *options: object) -> list[str]:
     for node in NODES:
         cluster.start(node, "--workers", 1, *options, katakv=katakv)
     cluster.settle()
-    for partition in range(len(cluster.status()["partitions"])):
-        cluster.ask("transfer-leadership", f"p{partition}", "--to", partition % len(NODES), "--timeout-ms", 60_000)
+    cluster.place_leaders("--timeout-ms", 60_000)
     return [str(process.pid) for process in cluster.processes.values()]
 
 

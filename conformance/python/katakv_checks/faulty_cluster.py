@@ -63,10 +63,6 @@ class FaultyCluster(Cluster):
             for partition in PARTITIONS:
                 self.lead(partition, leader)
 
-    def lead(self, partition: int, node: int) -> None:
-        words = ("transfer-leadership", f"p{partition}", "--to", node)
-        until(f"n{node} leads p{partition}", lambda: self.ask(*words, code=None).returncode == 0)
-
     def give(self, node: int, fault: str, text: object = "") -> None:
         """Switches a fault of `faults.c` on."""
         folder = self.folder / f"faults{node}"

@@ -124,8 +124,7 @@ def start_evenly(cluster: Cluster) -> None:
         cluster.start(node, *(["--redis", cluster.address(PORTS["node's port"])] if node == 0 else []))
     cluster.start(ROUTER, "--redis", cluster.address(PORTS["router's port"]))
     cluster.settle()
-    for partition in range(len(cluster.status()["partitions"])):
-        cluster.ask("transfer-leadership", f"p{partition}", "--to", partition % len(NODES))
+    cluster.place_leaders()
 
 
 @contextmanager

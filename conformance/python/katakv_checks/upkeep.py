@@ -81,8 +81,7 @@ def restart_all(cluster: Cluster) -> None:
     for node in NODES:
         cluster.start(node)
     cluster.settle()
-    for partition in range(len(cluster.status()["partitions"])):
-        cluster.ask("transfer-leadership", f"p{partition}", "--to", 0, "--timeout-ms", 60_000)
+    cluster.place_leaders("--timeout-ms", 60_000, leader_of=lambda _: 0)
     wait_for_compactions(cluster)
 
 

@@ -4,13 +4,16 @@ import json
 import os
 import socket
 import subprocess
-import time
 from collections.abc import Iterable, Sequence
+from contextlib import ExitStack, suppress
+from pathlib import Path
 
+import katakv_checks.cluster
 import pytest
 import redis
+from katakv_checks.cluster import NODES, ROUTER, Cluster
 
-KATAKV = os.environ["KATAKV"]
+KATAKV = Path(os.environ["KATAKV"])
 
 
 def free_ports(count):
@@ -27,21 +30,17 @@ def free_ports(count):
 free_ports.next = 26000
 
 
-def until(holds, seconds=60):
-    end = time.monotonic() + seconds
-    while time.monotonic() < end:
-        try:
-            if holds():
-                return
-        except (OSError, redis.RedisError):
-            pass
-        time.sleep(0.05)
-    raise TimeoutError
+def until(holds):
+    def holds_without_error():
+        with suppress(OSError, redis.RedisError):
+            return holds()
+
+    katakv_checks.cluster.until("the test's condition holds", holds_without_error)
 
 
 class Processes:
     def __init__(self, folder):
-        self.folder, self.children = folder, []
+        self.folder, self.children, self.clusters = folder, [], ExitStack()
 
     def start(self, *words, **how):
         with open(self.folder / "log", "a") as log:
@@ -54,43 +53,33 @@ class Processes:
         until(redis.Redis(port=port).ping)
         return port
 
+    def cluster(self, settings="", host=None):
+        cluster = self.clusters.enter_context(ClusterForRedis(self.folder / "cluster", settings, host))
+        for node in NODES:
+            cluster.start_node(node)
+        cluster.start(ROUTER, "--redis", f"127.0.0.1:{cluster.redis_port}")
+        until(lambda: ask(cluster.redis_port, "CLUSTER", "INFO").count(b"cluster_state:ok"))
+        return cluster
+
     def end(self):
+        self.clusters.close()
         for child in self.children:
             child.terminate()
         for child in self.children:
             child.wait(60)
 
 
-class Cluster:
-    """Three nodes and a router. With `host`, the nodes listen there for clients of Redis, and each has its own slots."""
+class ClusterForRedis(Cluster):
+    """The router has a Redis port. With `host`, each node has one there too, and its own slots."""
 
-    def __init__(self, processes, settings="", host=None):
-        self.processes, self.host = processes, host
-        *nodes, router, self.port = free_ports(5)
-        self.ports = free_ports(3)
-        own = f"redis_nodes = {json.dumps([f'{host}:{port}' for port in self.ports])}" if host else ""
-        (processes.folder / "c.toml").write_text(
-            f'cluster = "1"\nnodes = {json.dumps([f"127.0.0.1:{port}" for port in nodes])}\n{own}\n'
-            f'router = {{ listen = ["127.0.0.1:{router}"], redis = "127.0.0.1:{self.port}" }}\n{settings}\n'
-        )
-        for node in range(3):
-            assert self.run("init", "--id", node, "--data", f"n{node}")
-        self.nodes = [self.serve(node) for node in range(3)]
-        processes.start(KATAKV, "router", "--config", "c.toml")
-        self.url = f"redis://127.0.0.1:{self.port}"
-        until(lambda: ask(self.port, "CLUSTER", "INFO").count(b"cluster_state:ok"))
+    def __init__(self, folder, settings, host):
+        self.redis_port, *self.node_ports = free_ports(4)
+        self.url = f"redis://127.0.0.1:{self.redis_port}"
+        self.redis_nodes = [f"{host}:{port}" for port in self.node_ports] if host else []
+        super().__init__(folder, KATAKV, f"redis_nodes = {json.dumps(self.redis_nodes)}\n{settings}\n")
 
-    def run(self, *words):
-        command = [KATAKV, *map(str, words), "--config", "c.toml"]
-        return subprocess.run(command, cwd=self.processes.folder, capture_output=True, check=False).returncode == 0
-
-    def serve(self, node):
-        listens = ["--redis", f"{self.host}:{self.ports[node]}"] if self.host else []
-        return self.processes.start(KATAKV, "serve", "--config", "c.toml", "--id", node, "--data", f"n{node}", *listens)
-
-    def lead(self, leader_of):
-        for partition in range(10):
-            until(lambda p=partition: self.run("transfer-leadership", f"p{p}", "--to", leader_of(p)))
+    def start_node(self, node):
+        self.start(node, *(["--redis", self.redis_nodes[node]] if self.redis_nodes else []))
 
 
 class Connection:
@@ -150,9 +139,9 @@ def processes(tmp_path):
 def shared(folders, settings):
     started = Processes(folders.mktemp("cluster"))
     try:
-        cluster = Cluster(started, settings)
+        cluster = started.cluster(settings)
         yield cluster
-        until(lambda: b"mem_clients_normal:0" in ask(cluster.port, "INFO", "memory").split())
+        until(lambda: b"mem_clients_normal:0" in ask(cluster.redis_port, "INFO", "memory").split())
     finally:
         started.end()
 

@@ -2,10 +2,11 @@
 
 import os
 import random
+import signal
 import subprocess
 
 import pytest
-from conftest import Cluster, Connection, Processes, ask, assert_nothing_is_held, free_ports, until
+from conftest import ClusterForRedis, Connection, Processes, ask, assert_nothing_is_held, free_ports, until
 
 TOGETHER = ["{t}a", "{t}b", "{t}c"]
 VALUES = ["0", "7", "-3", "word", "", "9223372036854775807", "1.5"]
@@ -54,14 +55,14 @@ def test_floats_and_deadlines_are_those_of_redis(plain, processes):
     for deadline in range(2_100_000_000_000, 2_100_000_001_000, 250):
         commands += [("SET", "{t}a", 1, "PXAT", deadline), ("RENAME", "{t}a", "{t}b"), ("EXPIRETIME", "{t}b"), ("PEXPIRETIME", "{t}b")]
     commands = [("DEL", "f"), ("DEL", "f"), *commands]
-    ours, theirs = (Connection(port).pipeline(commands)[1:] for port in (plain.port, processes.redis()))
+    ours, theirs = (Connection(port).pipeline(commands)[1:] for port in (plain.redis_port, processes.redis()))
     for command, got, expected in zip(commands[1:], ours, theirs, strict=True):
         assert got == expected, command
 
 
 @pytest.mark.parametrize("name", ["plain", "for_caches"])
 def test_random_pipelines(name, request, processes):
-    port = request.getfixturevalue(name).port
+    port = request.getfixturevalue(name).redis_port
     ours, theirs = Connection(port), Connection(processes.redis())
     keys = [*TOGETHER, "x", "y", "z"]
     for seed in range(int(os.environ.get("SEEDS", "40"))):
@@ -91,8 +92,8 @@ def leave_early(draw: random.Random, port: int) -> Connection:
     return client
 
 
-def test_long_pipelines_of_large_values_while_other_clients_leave(plain: Cluster, processes: Processes) -> None:
-    ours, theirs = Connection(plain.port), Connection(processes.redis())
+def test_long_pipelines_of_large_values_while_other_clients_leave(plain: ClusterForRedis, processes: Processes) -> None:
+    ours, theirs = Connection(plain.redis_port), Connection(processes.redis())
     keys = [*TOGETHER, "x", "y", "z"]
     for seed in range(int(os.environ.get("SEEDS", "40")) // 10):
         draw, commands = random.Random(seed), [("FLUSHALL",)]
@@ -101,14 +102,14 @@ def test_long_pipelines_of_large_values_while_other_clients_leave(plain: Cluster
             values = [*VALUES, draw.choice("abc") * draw.choice([70_000, 300_000])]
             drawn = (command(draw, keys, values) for _ in range(200))
             commands += [words for words in drawn if words[0] != "APPEND" or len(words[2]) < 100]
-        leaving = [leave_early(draw, plain.port) for _ in range(2)]
+        leaving = [leave_early(draw, plain.redis_port) for _ in range(2)]
         leaving[0].close()
         for place, (got, expected) in enumerate(zip(ours.pipeline(commands), theirs.pipeline(commands))):
             is_same = alike(got) == alike(expected)
             assert is_same, f"seed {seed}, command {place}: {commands[place]!s:.200}: {got!s:.200}"
         leaving[1].close()
     ours.close()
-    assert_nothing_is_held(plain.port)
+    assert_nothing_is_held(plain.redis_port)
 
 
 def fields(text):
@@ -138,13 +139,15 @@ def test_a_cluster_describes_itself_as_redis_cluster_does(processes):
     servers = processes.children[1:]
     create = ["redis-cli", "--cluster", "create", *[f"127.0.0.1:{port}" for port in ports], "--cluster-yes"]
     subprocess.run(create, check=True, capture_output=True)
-    cluster = Cluster(processes, host="127.0.0.1")
-    cluster.lead(lambda partition: partition % 3)
+    cluster = processes.cluster(host="127.0.0.1")
+    cluster.place_leaders()
     until(lambda: fields(ask(ports[0], "CLUSTER", "INFO"))["cluster_state"] == "ok")
-    assert described(cluster.ports[0]) == described(ports[0])
-    ours = set(fields(ask(cluster.ports[0], "INFO"))) - set(fields(ask(ports[0], "INFO")))
+    assert described(cluster.node_ports[0]) == described(ports[0])
+    ours = set(fields(ask(cluster.node_ports[0], "INFO"))) - set(fields(ask(ports[0], "INFO")))
     assert ours == {"server_name", "katakv_version"}
-    for process in servers + cluster.nodes[1:]:
+    for process in servers:
         process.kill()
-    for port in (ports[0], cluster.ports[0], cluster.port):
+    for node in (1, 2):
+        cluster.stop(node, signal.SIGKILL)
+    for port in (ports[0], cluster.node_ports[0], cluster.redis_port):
         until(lambda port=port: fields(ask(port, "CLUSTER", "INFO"))["cluster_state"] == "fail")

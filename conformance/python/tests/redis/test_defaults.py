@@ -1,7 +1,6 @@
 """By default, a client gets the right answer or an error."""
 
 import math
-from pathlib import Path
 
 import pytest
 from conftest import KATAKV
@@ -14,7 +13,7 @@ from katakv_checks.faulty_cluster import FaultyCluster
 
 @pytest.mark.parametrize("situation", SITUATIONS)
 def test_answers_are_right(situation, tmp_path):
-    with FaultyCluster(tmp_path, Path(KATAKV)) as cluster:
+    with FaultyCluster(tmp_path, KATAKV) as cluster:
         load = Load(cluster)
         situation(cluster, load)
     if wrong := wrong_answers(load.history, load.outages):

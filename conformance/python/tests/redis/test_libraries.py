@@ -11,7 +11,7 @@ from pathlib import Path
 import limits
 import pytest
 import redis
-from conftest import Cluster, Connection, ask, free_ports, until
+from conftest import Connection, ask, free_ports, until
 from django.conf import settings
 from django.utils.module_loading import import_string
 
@@ -86,20 +86,21 @@ def test_limits(plain, name):
 
 @pytest.mark.parametrize("library", ["redlock", "rate-limiter-flexible", "node-redis", "node-redis 4"])
 def test_a_library_of_node(plain, library):
-    subprocess.run(["node", SCRIPT, library, str(plain.port)], check=True, timeout=120)
+    subprocess.run(["node", SCRIPT, library, str(plain.redis_port)], check=True, timeout=120)
 
 
 def test_keyv(for_caches):
-    subprocess.run(["node", SCRIPT, "keyv", str(for_caches.port)], check=True, timeout=120)
+    subprocess.run(["node", SCRIPT, "keyv", str(for_caches.redis_port)], check=True, timeout=120)
 
 
 def test_cluster_clients_go_on_through_a_rolling_restart(processes):
-    cluster = Cluster(processes, host="127.0.0.1")
-    cluster.lead(lambda _: 0)
+    cluster = processes.cluster(host="127.0.0.1")
+    cluster.place_leaders(leader_of=lambda _: 0)
     names = ["ioredis", "node-redis"]
     for name in names:
-        processes.start("node", SCRIPT, f"cluster of {name}", *cluster.ports)
-    client = redis.RedisCluster(startup_nodes=[redis.cluster.ClusterNode("127.0.0.1", port) for port in cluster.ports])
+        processes.start("node", SCRIPT, f"cluster of {name}", *cluster.node_ports)
+    nodes = [redis.cluster.ClusterNode("127.0.0.1", port) for port in cluster.node_ports]
+    client = redis.RedisCluster(startup_nodes=nodes)
     ended = threading.Event()
 
     def write():
@@ -111,25 +112,24 @@ def test_cluster_clients_go_on_through_a_rolling_restart(processes):
 
     def all_write(libraries):
         for name in libraries:
-            count = int(ask(cluster.port, "GET", name) or 0)
-            until(lambda name=name, count=count: int(ask(cluster.port, "GET", name) or 0) > count + 3)
+            count = int(ask(cluster.redis_port, "GET", name) or 0)
+            until(lambda name=name, count=count: int(ask(cluster.redis_port, "GET", name) or 0) > count + 3)
 
     threading.Thread(target=write, daemon=True).start()
     try:
         all_write(["redis-py", *names])
         for node in (2, 1, 0):
-            cluster.nodes[node].terminate()
-            cluster.nodes[node].wait()
+            cluster.stop(node)
             all_write(["redis-py", *names])
-            cluster.nodes[node] = cluster.serve(node)
-            until(lambda node=node: cluster.run("transfer-leadership", "p0", "--to", node))
+            cluster.start_node(node)
+            cluster.lead(0, node)
             all_write(["redis-py", *names])
     finally:
         ended.set()
-    cluster.lead(lambda partition: partition % 2)
-    Connection(cluster.port).pipeline([("SET", f"key{number}", 1) for number in range(100)])
+    cluster.place_leaders(leader_of=lambda partition: partition % 2)
+    Connection(cluster.redis_port).pipeline([("SET", f"key{number}", 1) for number in range(100)])
     client.nodes_manager.initialize()
     # A former leader still lists its keys, and no node counts right after an election.
     assert set(client.scan_iter("key*")) == {f"key{number}".encode() for number in range(100)}
-    until(lambda: all(isinstance(ask(port, "DBSIZE"), int) for port in cluster.ports))
+    until(lambda: all(isinstance(ask(port, "DBSIZE"), int) for port in cluster.node_ports))
     assert client.dbsize(target_nodes=client.PRIMARIES) == 103

@@ -6,12 +6,12 @@ import threading
 import time
 
 import pytest
-from conftest import KATAKV, Cluster, Connection, ask, free_ports, until
+from conftest import KATAKV, Connection, ask, free_ports, until
 from test_as_redis import fields
 
 
 def test_a_read_sees_what_another_connection_has_written(plain):
-    writer, reader = Connection(plain.port), Connection(plain.port)
+    writer, reader = Connection(plain.redis_port), Connection(plain.redis_port)
     for number in range(300):
         writer.pipeline([("SET", "seen", number), ("SET", f"new{number}", 1)])
         assert reader("GET", "seen") == str(number).encode()
@@ -20,7 +20,7 @@ def test_a_read_sees_what_another_connection_has_written(plain):
 
 @pytest.mark.parametrize("keys, reads", [("{t}a {t}b", "leader"), ("{t}a {t}b", "session"), ("a b", "leader")])
 def test_a_pipeline_does_not_go_back_in_time(plain, keys, reads):
-    (a, b), reader, writer = keys.split(), Connection(plain.port), Connection(plain.port)
+    (a, b), reader, writer = keys.split(), Connection(plain.redis_port), Connection(plain.redis_port)
     writer.pipeline([("SET", a, 0), ("SET", b, 0)])
     assert reader("GET", a) == reader("GET", b) == b"0" and reader("KATAKV", "READS", reads) == "+OK"
     pipelines = [[("SET", a, number), ("SET", b, number)] for number in range(1, 800)]
@@ -37,13 +37,13 @@ def test_a_lock_without_scripts(plain):
         "SET owner you IFEQ me PX 60000": "+OK", "SET owner 1 NX IFEQ you": "-ERR syntax error",
         "DELEX owner IFEQ me": 0, "DELEX owner IFNE you": 0, "DELEX owner IFEQ you": 1, "DELEX owner": 0,
     }  # fmt: skip
-    assert Connection(plain.port).pipeline([words.split() for words in commands]) == list(commands.values())
+    assert Connection(plain.redis_port).pipeline([words.split() for words in commands]) == list(commands.values())
 
 
 def test_a_script_is_known_where_it_was_loaded_and_stays_in_one_partition(plain):
-    client = Connection(plain.port)
+    client = Connection(plain.redis_port)
     name = client("SCRIPT", "LOAD", "return redis.call('mset', KEYS[1], 1, ARGV[1], 1)").decode()
-    assert ask(plain.port, "EVALSHA", name, 1, "{s}a", "{s}b") == "+OK"
+    assert ask(plain.redis_port, "EVALSHA", name, 1, "{s}a", "{s}b") == "+OK"
     assert client("EVALSHA", name, 1, "foo", "bar").startswith("-CROSSSLOT") and client("EXISTS", "foo") == 0
     assert client.pipeline([("SCRIPT", "EXISTS", name, "0"), ("SCRIPT", "FLUSH")]) == [[1, 0], "+OK"]
     assert client("EVALSHA", name, 0).startswith("-NOSCRIPT") and client("SCRIPT", "LOAD", "(").startswith("-ERR")
@@ -51,19 +51,18 @@ def test_a_script_is_known_where_it_was_loaded_and_stays_in_one_partition(plain)
 
 def test_a_transaction_has_a_thousand_changes_and_names_what_lets_it_have_more_partitions(plain, for_caches):
     many = [("MULTI",), *[("INCR", f"{{m}}{number}") for number in range(1000)], ("EXEC",)]
-    assert Connection(plain.port).pipeline(many)[-1] == [1] * 1000
+    assert Connection(plain.redis_port).pipeline(many)[-1] == [1] * 1000
     across = [("MULTI",), ("SET", "foo", 1), ("SET", "bar", 1), ("EXEC",)]
-    assert "redis.split_transactions" in Connection(plain.port).pipeline(across)[-1]
-    assert Connection(for_caches.port).pipeline([("WATCH", "foo"), *across])[-1].startswith("-CROSSSLOT")
+    assert "redis.split_transactions" in Connection(plain.redis_port).pipeline(across)[-1]
+    assert Connection(for_caches.redis_port).pipeline([("WATCH", "foo"), *across])[-1].startswith("-CROSSSLOT")
 
 
 def test_settings_limits_and_figures(processes):
-    cluster = Cluster(
-        processes,
+    cluster = processes.cluster(
         'redis = { reads = "session", level = "all", split_pipelines = true }\n'
         "limits.ttl_keys_max = 2\nconnections.idle_timeout_ms = 500",
     )
-    client, idle = Connection(cluster.port), Connection(cluster.port)
+    client, idle = Connection(cluster.redis_port), Connection(cluster.redis_port)
     assert client.pipeline([("KATAKV", "READS"), ("KATAKV", "LEVEL")]) == [b"session", b"all"]
     client("KATAKV", "LEVEL", "quorum")
     answers = [client("SET", f"{{t}}{number}", 1, "EX", 600) for number in range(3)]
@@ -82,10 +81,10 @@ def test_redis_cli_follows_moved_over_ipv6(processes):
     with open("/proc/net/if_inet6") as interfaces:
         if "0" * 31 + "1" not in interfaces.read():
             pytest.skip("this machine has no IPv6")
-    cluster = Cluster(processes, host="[::1]")
-    cluster.lead(lambda _: 1)
-    until(lambda: str(Connection(cluster.ports[0], "::1")("GET", "k")).startswith("-MOVED"))
-    command = ["redis-cli", "-c", "-h", "::1", "-p", str(cluster.ports[0]), "SET", "k", "v"]
+    cluster = processes.cluster(host="[::1]")
+    cluster.place_leaders(leader_of=lambda _: 1)
+    until(lambda: str(Connection(cluster.node_ports[0], "::1")("GET", "k")).startswith("-MOVED"))
+    command = ["redis-cli", "-c", "-h", "::1", "-p", str(cluster.node_ports[0]), "SET", "k", "v"]
     assert subprocess.run(command, check=True, capture_output=True).stdout == b"OK\n"
 
 

@@ -5,7 +5,7 @@ import os
 import random
 
 import pytest
-from conftest import Cluster, Connection, Processes, ask, assert_nothing_is_held
+from conftest import ClusterForRedis, Connection, Processes, ask, assert_nothing_is_held
 from test_as_redis import TOGETHER, alike, command
 
 PATTERNS = ["a", "b", ".", "*", "+", "-", "?", "^", "$", "(", ")", "()", "(.)", "(a*)", "%1", "%", "%b()", "%f[%w]", "[", "[^a]", "[a-c]", "%a", "%d", "%s", "%W"]
@@ -83,7 +83,7 @@ def commands(draw):
 
 @pytest.mark.parametrize("script, protocol", [(pattern, 2), (cjson, 2), (numbers, 2), (results, 2), (results, 3), (commands, 2)])
 def test_random_scripts(script, protocol, plain, processes):
-    ours, theirs = Connection(plain.port), Connection(processes.redis())
+    ours, theirs = Connection(plain.redis_port), Connection(processes.redis())
     for connection in ours, theirs:
         connection.pipeline([("HELLO", protocol), ("FLUSHALL",)])
     for seed in range(int(os.environ.get("SEEDS", "40"))):
@@ -92,13 +92,13 @@ def test_random_scripts(script, protocol, plain, processes):
         for call, got, expected in zip(calls, ours.pipeline(calls), theirs.pipeline(calls)):
             assert alike(got) == alike(expected), f"seed {seed}: {call}: {got}, {expected}"
     ours.close()
-    assert_nothing_is_held(plain.port)
+    assert_nothing_is_held(plain.redis_port)
 
 
-def test_a_document_as_large_as_a_value(plain: Cluster, processes: Processes) -> None:
+def test_a_document_as_large_as_a_value(plain: ClusterForRedis, processes: Processes) -> None:
     draw = random.Random(0)
     items = [json.dumps(document(draw, 2)) for _ in range(300)]
     short = [item for item in items if len(item) < 12]
     text = f"[{','.join(items + draw.choices(short, k=150_000))}]"
     call = "EVAL", "return redis.sha1hex(cjson.encode(cjson.decode(ARGV[1])))", 0, text
-    assert ask(plain.port, *call) == ask(processes.redis(), *call)
+    assert ask(plain.redis_port, *call) == ask(processes.redis(), *call)

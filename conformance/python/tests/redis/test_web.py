@@ -5,12 +5,11 @@ import runpy
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
-from functools import partial
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 import redis
-from conftest import Cluster, Processes, free_ports, until
+from conftest import Processes, free_ports, until
 
 
 def serve_from_pool(redis_port: int, port: int) -> ThreadingHTTPServer:
@@ -56,35 +55,33 @@ class User:
 
 
 def test_the_manuals_recipe_for_cluster_clients_works_whichever_node_leads(processes: Processes, tmp_path: Path) -> None:
-    cluster = Cluster(processes, 'redis.reads = "session"', host="127.0.0.1")
+    cluster = processes.cluster('redis.reads = "session"', host="127.0.0.1")
     manual = (Path(__file__).parents[4] / "specs/running/redis.md").read_text()
     recipe = tmp_path / "recipe.py"
     recipe.write_text(manual.partition("### Redis Cluster clients")[2].split("```")[1].removeprefix("python"))
-    cluster.lead(lambda _: 0)
-    client = redis.RedisCluster(host="127.0.0.1", port=cluster.ports[0])
+    cluster.place_leaders(leader_of=lambda _: 0)
+    client = redis.RedisCluster(host="127.0.0.1", port=cluster.node_ports[0])
     names = {"cluster": client, "token": ""}
     for turn in (1, 2, 3):
-        cluster.lead(lambda partition, turn=turn: (partition + turn) % 3)
+        cluster.place_leaders(leader_of=lambda partition, turn=turn: (partition + turn) % 3)
         names = runpy.run_path(str(recipe), names)
         assert (names["saved"], names["lost"]) == (10 * turn, [])
         assert client.get("another user's key") is None
 
 
 def test_a_pool_and_a_shared_connection_serve_every_user_through_three_rolling_restarts(processes: Processes) -> None:
-    cluster = Cluster(processes, 'redis.reads = "session"')
+    cluster = processes.cluster('redis.reads = "session"')
     ports = free_ports(2)
-    server = serve_from_pool(cluster.port, ports[0])
-    processes.start("node", Path(__file__).with_name("libraries.js"), "web", cluster.port, ports[1])
+    server = serve_from_pool(cluster.redis_port, ports[0])
+    processes.start("node", Path(__file__).with_name("libraries.js"), "web", cluster.redis_port, ports[1])
     until(lambda: request(ports[1], "", "/GET/ready"))
     users = [User(name, ports[name % 2]) for name in range(60)]
     with ThreadPoolExecutor(8) as browsers:
         for node in [0, 1, 2] * 3:
             visits = browsers.map(User.visit, users)
-            cluster.nodes[node].terminate()
-            cluster.nodes[node].wait()
-            cluster.nodes[node] = cluster.serve(node)
-            for partition in range(10):
-                until(partial(cluster.run, "transfer-leadership", f"p{partition}", "--to", node))
+            cluster.stop(node)
+            cluster.start_node(node)
+            cluster.place_leaders(leader_of=lambda _, node=node: node)
             list(visits)
         list(browsers.map(User.visit, users))
     server.shutdown()
