@@ -5,12 +5,12 @@ use super::model::{self, liveness, liveness_summary, unless_cut_off, worst_of};
 use super::part::{Part, number};
 use super::serving::Searched;
 use katakv_core::Correct;
-use katakv_model_actors::scopes::{Guarantee, Selection};
+use katakv_model_actors::scopes::Guarantee;
 use katakv_model_search::check::Verdict;
 use katakv_model_search::guarantee::GuaranteeReport;
 use katakv_model_search::watchdog;
 use katakv_model_ui::report::Report;
-use katakv_model_ui::{guarantee as show, json, outcomes, table};
+use katakv_model_ui::{guarantee as show, json, outcomes};
 use serde_json::json;
 use std::slice;
 
@@ -141,32 +141,6 @@ fn path_of(safety: &GuaranteeReport<'_>) -> String {
             .find_map(|it| model::miss(slice::from_ref(it)))
     };
     scope.and_then(model::path).or_else(miss).unwrap_or_default()
-}
-
-/// The command `check`: the safety of the chosen scopes, and the verdict on each guarantee among them.
-pub fn check_selection(selection: &Selection, report: &mut Report, verbose: bool) -> (Part, Verdict) {
-    let is_brief = selection.has_only_guarantees();
-    let mut part = model::check(
-        &selection.scopes,
-        report,
-        verbose && !is_brief,
-        table::short_summary,
-    );
-    let report_of = |guarantee: &&'static Guarantee| {
-        GuaranteeReport::new(guarantee, &report.checked).with_scenarios(&Correct)
-    };
-    let guarantees = Vec::from_iter(selection.guarantees.iter().map(report_of));
-    if is_brief {
-        part.text = guarantees.iter().map(path_of).collect();
-    }
-    part.text
-        .insert_str(0, &Vec::from_iter(guarantees.iter().map(show::text)).join("\n"));
-    part.json["guarantees"] = guarantees.iter().map(show::json).collect();
-    let of_scopes = report.checked.iter().map(|scope| scope.verdict());
-    let worst = Verdict::worst(of_scopes.chain(guarantees.iter().map(GuaranteeReport::verdict)));
-    part.json["verdict"] = json::verdict_text(worst).into();
-    part.holds = worst == Verdict::Holds;
-    (part, worst)
 }
 
 #[cfg(test)]

@@ -23,7 +23,6 @@ use katakv_model_actors::scopes::{GUARANTEES, Guarantee};
 use katakv_model_actors::{Scope, ScopeSet, scopes};
 use katakv_model_proof as proof;
 use katakv_model_search::scenarios::WHOLE_DESIGN;
-use katakv_model_ui::table;
 use katakv_simulation::data_dir::DataDir;
 use runner::{Runner, Task};
 use std::ops::RangeInclusive;
@@ -88,8 +87,8 @@ impl Runner {
             Ok(model::other_liveness(name, name))
         });
 
-        let JobFlags { all, verbose, .. } = self.flags;
-        let checked = checked_scopes(all);
+        let JobFlags { long, verbose, .. } = self.flags;
+        let checked = checked_scopes(long);
         let task = Task {
             name: "check",
             checks: "All safety properties, such as Raft's log matching, in scopes with crashes, lost disks, \
@@ -97,12 +96,10 @@ impl Runner {
             left_out: Some(larger_scopes(&checked)),
             is_exhaustive: true,
         };
-        self.run(task, |report| {
-            Ok(model::check(&checked, report, verbose, table::scopes_summary))
-        });
+        self.run(task, |report| Ok(model::check(&checked, report, verbose)));
 
         // Some mutants need scopes that are searched only for them.
-        let scopes = if all { scopes::all() } else { checked };
+        let scopes = if long { scopes::all() } else { checked };
         let checks = "The model checker itself: it must find each of many bugs that are put into the \
                       protocol, one at a time.";
         let rest = "the bugs that show only in larger scopes".to_owned();
@@ -128,7 +125,7 @@ impl Runner {
         let checks = "Three real processes under load, with kills, a paused leader, a lost disk and a \
                       rolling restart. Each step that they record must be the one that the model takes.";
         // These scopes only add to a statistic of which edges were visited.
-        let compared = found(if self.flags.all { &COMPARED } else { &[] });
+        let compared = found(if self.flags.long { &COMPARED } else { &[] });
         self.run(Task::whole("lifecycle", checks), |report| {
             let part = recorded::lifecycle(&data_dir.join("lifecycle"), &compared, on_step)?;
             let title = "What processes recorded, and which edges they visited".to_owned();
@@ -165,7 +162,7 @@ impl Runner {
                       pairs in every state of a small scope of the model, triples on random paths.";
         let states = number(mix::STATES_SHORT);
         let rest = format!("the pairs with over {states} states, and most random paths");
-        let is_long = self.flags.all;
+        let is_long = self.flags.long;
         self.run_sample(Task::whole(MIX, checks), rest, |report| {
             mix::mix(is_long, &data_dir.join("mix"), report)
         });
@@ -183,7 +180,7 @@ impl Runner {
                       and wire format. After each step their whole state must equal the model's. On some paths they also \
                       flush, checkpoint and lose power between the steps.";
         let rest = format!("{} larger scopes", REPLAYED.len());
-        let scopes = if self.flags.all {
+        let scopes = if self.flags.long {
             &REPLAYED[..]
         } else {
             &[REPLAYED_SHORT]
@@ -202,8 +199,8 @@ impl Runner {
                       faults. What clients are told must keep every guarantee.";
         let all = SEEDS.count();
         let rest = format!("{} of {all} clusters", all - SEEDS_SHORT.count());
-        let seeds = if self.flags.all { SEEDS } else { SEEDS_SHORT };
-        let compared = self.flags.all.then(|| found(&COMPARED));
+        let seeds = if self.flags.long { SEEDS } else { SEEDS_SHORT };
+        let compared = self.flags.long.then(|| found(&COMPARED));
         self.run_sample(Task::whole("simulate", checks), rest, |report| {
             let part = simulate::simulate_some(seeds, compared.as_deref())?;
             let title = "Simulated clusters".to_owned();

@@ -6,7 +6,7 @@
 //! | `part.rs` | what every check returns: text, a summary, JSON, and whether it holds |
 //! | `main_job.rs` | all checks, the verdict, and the report page |
 //! | `guarantee.rs` | one of the three guarantees: checked in the model, with its generated tests |
-//! | `model.rs` | `check` and `mutants`, which need the model alone |
+//! | `model.rs` | the parts of the main job that need the model alone |
 //! | `replay.rs` | `generate` and `replay` |
 //! | `endings.rs` | how the traces of a file end, and `replay --expect` |
 //! | `server_steps.rs`, `servers.rs` | `replay` with server steps, and on whole servers |
@@ -47,7 +47,6 @@ use crate::seeded_bugs::matrix::Matrix;
 use args::{Args, Command};
 use clap::{CommandFactory, FromArgMatches};
 use katakv_model_actors::process::terminal::{note, say};
-use katakv_model_actors::scopes;
 use katakv_model_search::check::{self, Verdict};
 use katakv_model_ui::help;
 use katakv_model_ui::junit::{self, Case};
@@ -97,9 +96,6 @@ pub fn exit_code(result: anyhow::Result<Verdict>) -> ExitCode {
 }
 
 fn run(command: Command, name: &str, junit: Option<&Path>) -> anyhow::Result<Verdict> {
-    let report = &mut Report::default();
-    // Only a search can end undecided. Every other check passes or fails.
-    let mut of_search = None;
     let (part, json) = match command {
         Command::Report {
             directory,
@@ -134,17 +130,6 @@ fn run(command: Command, name: &str, junit: Option<&Path>) -> anyhow::Result<Ver
             }
             return Ok(Verdict::Holds);
         }
-        Command::Check {
-            what,
-            guarantee,
-            json,
-        } => {
-            let selection = scopes::Selection::new(guarantee, &what)?;
-            let (part, verdict) = guarantee::check_selection(&selection, report, !json);
-            of_search = Some(verdict);
-            (part, json)
-        }
-        Command::Mutants { json } => (model::mutants(&scopes::all(), report), json),
         Command::Generate {
             scope,
             guarantee,
@@ -173,7 +158,8 @@ fn run(command: Command, name: &str, junit: Option<&Path>) -> anyhow::Result<Ver
                 true => DataDir::new(None)?,
                 false => DataDir::in_memory(output.data)?,
             };
-            (replay::replay(selection, data_dir.path(), report)?, output.json)
+            let part = replay::replay(selection, data_dir.path(), &mut Report::default())?;
+            (part, output.json)
         }
         Command::Test(test) => return test.run(junit).map(Verdict::of),
         Command::Replica => {
@@ -212,11 +198,8 @@ fn run(command: Command, name: &str, junit: Option<&Path>) -> anyhow::Result<Ver
             return wrong_code::pass_on().map(Verdict::of);
         }
     };
-    let cases = match report.checked.is_empty() {
-        true => part.cases(name),
-        false => junit::of_check(&report.checked),
-    };
-    let verdict = of_search.unwrap_or(part.verdict());
+    let cases = part.cases(name);
+    let verdict = part.verdict();
     part.print(json);
     junit::write(junit, name, &cases).map_err(anyhow::Error::msg)?;
     Ok(verdict)

@@ -1,4 +1,4 @@
-//! The checks that need the model alone. `katakv-model` has more of them, and more options.
+//! The parts of the main job that need the model alone. `katakv-model` has more of them, and more options.
 
 use super::part::{Part, number};
 use katakv_model_actors::Scope;
@@ -36,13 +36,7 @@ pub fn search(scopes: &[Scope], report: &mut Report, verbose: bool) {
 }
 
 /// Checks `scopes` exhaustively. The result also covers the scopes that earlier parts have searched.
-/// `tables` makes the text that follows the lines of the scopes.
-pub fn check(
-    scopes: &[Scope],
-    report: &mut Report,
-    verbose: bool,
-    tables: fn(&[ScopeReport]) -> String,
-) -> Part {
+pub fn check(scopes: &[Scope], report: &mut Report, verbose: bool) -> Part {
     if verbose {
         say(table::scope_titles());
         report.checked.iter().map(table::scope).for_each(say);
@@ -50,11 +44,7 @@ pub fn check(
     search(scopes, report, verbose);
     let reports = &report.checked;
     let part = Part {
-        text: format!(
-            "{}\n{}",
-            refinement(reports),
-            text(reports, verbose, &tables(reports))
-        ),
+        text: format!("{}\n{}", refinement(reports), text(reports, verbose)),
         summary: summary(reports),
         brief: brief(reports),
         holds: reports.iter().all(ScopeReport::passes),
@@ -128,10 +118,12 @@ fn refinement(reports: &[ScopeReport]) -> String {
 }
 
 /// The scopes that fail, unless they are printed already; the verdict on each property; and the counterexamples.
-fn text(reports: &[ScopeReport], are_printed: bool, tables: &str) -> String {
+fn text(reports: &[ScopeReport], are_printed: bool) -> String {
     let failed = reports.iter().filter(|report| !are_printed && !report.passes());
     let failed: String = failed.map(|report| table::scope(report) + "\n").collect();
-    failed + tables + &String::from_iter(reports.iter().filter_map(path).chain(miss(reports)))
+    failed
+        + &table::scopes_summary(reports)
+        + &String::from_iter(reports.iter().filter_map(path).chain(miss(reports)))
 }
 
 /// The path that comes nearest to a missing witness.

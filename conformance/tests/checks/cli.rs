@@ -55,7 +55,7 @@ fn simulated_clusters_keep_every_guarantee() {
 
 #[test]
 fn an_unknown_scope_is_an_error_with_a_suggestion() {
-    for command in ["replay", "check"] {
+    for command in ["replay", "generate"] {
         let (code, _, err) = run(&[command, "take-over"]);
         assert_eq!(code, 2);
         assert!(err.contains("takeover"), "{err}");
@@ -109,8 +109,11 @@ fn what_does_not_exist_is_an_error_before_the_work_begins() {
 
 #[test]
 fn a_junit_file_that_cannot_be_written_is_reported_once() {
-    for command in [["check", "base"], ["validate", "no-such-directory"]] {
-        let (code, _, err) = run(&[command, ["--junit", "/dev/null/junit.xml"]].concat());
+    for command in [
+        &["replay", "base", "--trace=0"][..],
+        &["validate", "no-such-directory"],
+    ] {
+        let (code, _, err) = run(&[command, &["--junit", "/dev/null/junit.xml"]].concat());
         assert_eq!((code, err.matches("cannot write").count()), (1, 1), "{err}");
     }
 }

@@ -76,13 +76,13 @@ fn the_checkers_begin_with_the_guarantees_and_group_their_commands() {
     let guarantees = katakv_model_actors::scopes::GUARANTEES
         .each_ref()
         .map(|guarantee| guarantee.name);
-    for (program, others) in [
-        ("katakv-model", &["report", "golden", "completions"][..]),
-        ("katakv-conformance", &["report", "completions"]),
+    for (program, first, others) in [
+        ("katakv-model", "check", &["golden", "completions"][..]),
+        ("katakv-conformance", "replay", &["report", "completions"]),
     ] {
         let text = help(program, 100);
         assert_eq!(listed(&text, "")[..3], guarantees, "{text}");
-        assert_eq!(listed(&text, "commands")[0], "check", "{text}");
+        assert_eq!(listed(&text, "commands")[0], first, "{text}");
         // A new command would land here, until it is given a group.
         assert_eq!(listed(&text, "other commands"), others, "{text}");
     }

@@ -131,7 +131,13 @@ def suite() -> Iterator[str]:
     yield "katakv-conformance test --stage election --json -- false"
 
 
+def removed() -> Iterator[str]:
+    """What the release had twice. `permitted.toml` says why each is gone."""
+    yield from each("katakv-conformance", ("check base", "mutants --help", "verify-trace f", "report /dev/null/page --all"))
+    yield from each("katakv-model", ("report --help", "check base --from 3"))
+
+
 def generate() -> list[str]:
     programs = ("katakv", "katakv-model", "katakv-conformance")
     usage = each(programs, ("--help", "--version", "--unknown", "completions bash"))
-    return [*session_files(), *data(), *operations(), *model(), *narrowed_guarantees(), *suite(), *usage]
+    return [*session_files(), *data(), *operations(), *model(), *narrowed_guarantees(), *suite(), *removed(), *usage]

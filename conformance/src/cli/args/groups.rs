@@ -26,9 +26,9 @@ pub const COMPARED: [&str; 3] = ["transfer", "reads", "rebuild-damage"];
 
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub struct JobFlags {
-    /// The long form: the standard scopes, every mutant, every trace, more seeds. Not the scopes of `check full`.
-    #[arg(long = "long", visible_alias = "all")]
-    pub all: bool,
+    /// The long form: the standard scopes, every mutant, every trace, more seeds. Not the largest scopes.
+    #[arg(long)]
+    pub long: bool,
     /// Explain every part and print its tables, and not only those of a part that fails.
     #[arg(long, short)]
     pub verbose: bool,

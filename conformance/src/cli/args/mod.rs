@@ -10,25 +10,25 @@ use clap::{Parser, Subcommand};
 use clap_complete::Shell;
 use groups::scope;
 use katakv_model_actors::Scope;
-use katakv_model_actors::scopes::{self, Guarantee, ScopeError};
+use katakv_model_actors::scopes::Guarantee;
 use katakv_replay::traces::Shard;
 use std::path::PathBuf;
 
 /// The headings in `--help`, each with its commands.
 pub(super) const GROUPS: [(&str, &[&str]); 6] = [
-    ("Model and replay commands", &["check", "generate", "replay"]),
+    ("Replay commands", &["replay", "generate"]),
     ("Cluster commands", &["simulate", "failover", "lifecycle"]),
     ("Recording commands", &["validate", "show"]),
     ("Custom node commands", &["test", "replica"]),
-    ("Mutation testing commands", &["mutants", "matrix", "mutate"]),
+    ("Mutation testing commands", &["matrix", "mutate"]),
     ("Other commands", &["report", "completions"]),
 ];
 
 const EXAMPLES: &str = "\
 Without a command, this program runs the main job. It checks each guarantee in the model and on the real code, \
 then takes a sample of the other checks, and says what it has left out. \
---long takes several times as long, and still leaves out `check full`, `replay --guarantee` and `matrix`. \
-The proof needs z3.
+--long takes several times as long, and still leaves out `katakv-model check full`, \
+`replay --guarantee` and `matrix`. The proof needs z3.
 
 Examples:
   katakv-conformance                      the main job
@@ -52,8 +52,7 @@ Examples:
 Exit codes:
   0  everything holds
   1  something does not hold, or a check could not run
-  2  wrong usage
-  3  `check` has found nothing wrong, but a limit has ended its search";
+  2  wrong usage";
 
 /// Checks that KataKV's real code follows its model, and keeps three guarantees.
 #[derive(Debug, Parser)]
@@ -89,24 +88,6 @@ Examples:
         /// Add the seeded bugs that `matrix --json` has written to FILE.
         #[arg(long, value_name = "FILE")]
         matrix: Option<PathBuf>,
-    },
-    /// Check a guarantee or scopes in the model. `katakv-model check` has more options.
-    Check {
-        /// A set (quick, standard, full, deep) or scopes by name.
-        #[arg(value_name = "SET|SCOPE", value_parser = set_or_scope, default_value = "quick")]
-        what: Vec<String>,
-        /// Check the scopes of this guarantee: replication, failover or read-your-writes.
-        #[arg(long, value_name = "NAME", value_parser = Guarantee::named, conflicts_with = "what")]
-        guarantee: Option<&'static Guarantee>,
-        /// Print JSON.
-        #[arg(long)]
-        json: bool,
-    },
-    /// Test the model checker: a property must catch each of our wrong protocols.
-    Mutants {
-        /// Print JSON.
-        #[arg(long)]
-        json: bool,
     },
     /// Write traces that cover every edge of a scope's state graph, or the named tests of a guarantee.
     Generate {
@@ -170,7 +151,6 @@ JSON:
         json: bool,
     },
     /// Validate what nodes have recorded: replay it through the protocol, and check the cluster's properties.
-    #[command(visible_alias = "verify-trace")]
     Validate {
         /// The directory that `katakv serve --record DIR` was given.
         dir: PathBuf,
@@ -280,8 +260,4 @@ JSON:
         #[command(flatten)]
         output: Output,
     },
-}
-
-fn set_or_scope(name: &str) -> Result<String, ScopeError> {
-    scopes::all_chosen(&[name.to_owned()], "").map(|_| name.to_owned())
 }

@@ -124,7 +124,7 @@ impl Runner {
         rest: String,
         run: impl FnOnce(&mut Report) -> anyhow::Result<Part>,
     ) {
-        let left_out = (!self.flags.all).then_some(rest);
+        let left_out = (!self.flags.long).then_some(rest);
         self.run(Task { left_out, ..task }, run);
     }
 
@@ -201,7 +201,7 @@ impl Runner {
             say(verdict::conclusion(
                 &self.guarantees,
                 &self.report.parts,
-                self.flags.all,
+                self.flags.long,
                 has_proof,
             ));
         }

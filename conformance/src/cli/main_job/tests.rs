@@ -11,7 +11,7 @@ use serde_json::json;
 
 fn runner(is_long: bool) -> Runner {
     Runner::new(JobFlags {
-        all: is_long,
+        long: is_long,
         verbose: false,
         json: false,
     })
@@ -22,7 +22,7 @@ fn text(job: Runner, has_proof: bool) -> String {
     let line = |part: &Finished| of_part(&Task::whole(part.result.name, "Something."), part, false) + "\n";
     let lines = String::from_iter(job.finished.iter().map(line));
     let parts = Vec::from_iter(job.finished.into_iter().map(|part| part.result));
-    lines + &conclusion(&job.guarantees, &parts, job.flags.all, has_proof)
+    lines + &conclusion(&job.guarantees, &parts, job.flags.long, has_proof)
 }
 
 fn part(holds: bool) -> anyhow::Result<Part> {
@@ -79,7 +79,9 @@ fn the_conclusion_ends_with_the_guarantees_and_fits_on_one_screen() {
     let names = GUARANTEES.iter().map(|it| it.name).chain(others);
     let parts = Vec::from_iter(names.map(|name| PartResult {
         left_out: Some("the rest".to_owned()),
-        ..PartResult::whole(name, true, String::new())
+        name,
+        holds: true,
+        summary: String::new(),
     }));
     let text = conclusion(&guarantees, &parts, false, false);
     let lines = Vec::from_iter(text.trim().lines());
@@ -96,7 +98,7 @@ fn the_conclusion_ends_with_the_guarantees_and_fits_on_one_screen() {
     for said in [
         guarantee::LEFT_OUT_EXPLAINED,
         "-- replay --guarantee ",
-        "-- check full ",
+        "katakv-model -- check full ",
     ] {
         assert_eq!(text.matches(said).count(), 1, "{said}: {text}");
     }
@@ -205,6 +207,32 @@ fn the_commands_to_try_next_are_those_of_the_readme() {
     for command in commands {
         let (command, _) = command.split_once("  ").unwrap();
         assert!(readme.contains(command), "{command}");
+    }
+}
+
+#[test]
+fn the_page_of_a_run_links_to_the_counterexamples() {
+    let scopes = found(&["heartbeats"]);
+    let mut job = runner(false);
+    job.run(Task::whole("check", ""), |report| {
+        Ok(model::check(&scopes, report, false))
+    });
+    job.run(Task::whole("mutants", ""), |report| {
+        Ok(model::mutants(&scopes, report))
+    });
+    let directory = tempfile::tempdir().unwrap();
+    assert!(job.finish(true, Some(directory.path()), None).unwrap());
+    let page = fs::read_to_string(directory.path().join("index.html")).unwrap();
+    for text in [
+        "election safety",
+        "class=\"growth\"",
+        "counterexamples/commit-beyond-match.html",
+    ] {
+        assert!(page.contains(text), "{text}: {page}");
+    }
+    for rest in page.split("href=\"").skip(1) {
+        let (link, _) = rest.split_once('"').unwrap();
+        assert!(directory.path().join(link).exists(), "{link}");
     }
 }
 

@@ -130,19 +130,23 @@ fn how_to_run_the_rest(parts: &[PartResult], is_long: bool) -> String {
             .any(|part| part.name == name && part.left_out.is_some())
     };
     let commands = [
-        (!is_long, "--long", "more of most parts"),
-        (has_rest("check"), "check full", "the largest scopes"),
+        (!is_long, "-- --long", "more of most parts"),
+        (
+            has_rest("check"),
+            "--bin katakv-model -- check full",
+            "the largest scopes",
+        ),
         (
             parts.iter().any(is_guarantee),
-            "replay --guarantee NAME",
+            "-- replay --guarantee NAME",
             "every transition of its own scopes",
         ),
-        (has_rest(MATRIX), MATRIX, "all seeded bugs"),
+        (has_rest(MATRIX), "-- matrix", "all seeded bugs"),
     ];
     let mut text = String::new();
     for (_, command, runs) in commands.iter().filter(|(is_useful, ..)| *is_useful) {
         let head = if text.is_empty() { "To run it:" } else { "" };
-        text += &format!("{head:<14}cargo run --release -- {command:<23}   # {runs}\n");
+        text += &format!("{head:<14}cargo run --release {command:<26}   # {runs}\n");
     }
     text
 }

@@ -14,7 +14,7 @@ pub use corrected::of_any_release;
 pub(crate) use corrected::with_former_bounds;
 pub use guarantees::{GUARANTEES, Guarantee};
 pub use sandbox::playable;
-pub use selection::{Selection, all_chosen};
+pub use selection::Selection;
 
 use crate::process::suggest;
 use crate::world::scope::Scope;

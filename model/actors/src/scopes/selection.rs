@@ -23,14 +23,6 @@ pub struct Selection {
     pub shared: Vec<&'static str>,
 }
 
-/// Resolves several names of scopes, scope files, sets or guarantees, and applies `bounds` to each scope.
-/// Built-in scopes come first in the result.
-pub fn all_chosen(names: &[String], bounds: &str) -> Result<Vec<Scope>, ScopeError> {
-    let mut selection = Selection::new(None, names)?;
-    selection.apply(bounds)?;
-    Ok(selection.scopes)
-}
-
 impl Selection {
     /// Scopes that check one thing together.
     pub fn of(scopes: Vec<Scope>) -> Selection {

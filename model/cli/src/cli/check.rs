@@ -26,8 +26,7 @@ use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
-    let (first_walk, trace) = args.beginnings()?;
-    let mut prefix = Prefix::new(trace, args.mutant.as_deref(), &args.limits)?;
+    let mut prefix = Prefix::new(args.from.as_deref(), args.mutant.as_deref(), &args.limits)?;
     let trigger = prefix.mutant.map(Trigger::watch);
     prefix.mutant = trigger.map(|it| it.mutant);
     let mut selection = args.selection(&prefix)?;
@@ -51,7 +50,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         seed: args.seed,
         from: args
             .shard
-            .map_or(first_walk, |shard| shard.first_walk(first_walk)),
+            .map_or(args.first_walk, |shard| shard.first_walk(args.first_walk)),
         coverage: args.coverage,
         seconds_max: None,
     };

@@ -18,7 +18,6 @@ mod onward;
 mod output;
 mod own_args;
 mod prove;
-mod report;
 mod scope_args;
 mod serving;
 
@@ -46,7 +45,7 @@ const GROUPS: [(&str, &[&str]); 4] = [
         &["explore", "mutants", "find", "diagram"],
     ),
     ("Listing commands", &["scopes", "properties"]),
-    ("Other commands", &["report", "golden", "completions"]),
+    ("Other commands", &["golden", "completions"]),
 ];
 
 /// Checks KataKV's three guarantees in a model of its protocol.
@@ -104,8 +103,6 @@ enum Command {
     Diagram(diagram::Args),
     /// Write the golden traces and pictures beside the specification, or check them.
     Golden(golden::Args),
-    /// Check scopes and mutants, and write the results as a web page.
-    Report(report::Args),
     /// Serve Stateright's Explorer for a scope, a mutant or a trace.
     Explore(explore::Args),
     /// List the scopes: what each is for, and its bounds.
@@ -134,7 +131,6 @@ pub(crate) fn run() -> ExitCode {
         Command::Prove(args) => prove::run(&args),
         Command::Diagram(args) => diagram::run(&args),
         Command::Golden(args) => Ok(golden::run(&args)),
-        Command::Report(args) => Ok(report::run(&args)),
         Command::Explore(args) => explore::run(&args),
         Command::Scopes { keys: false } => Ok(list::scopes()),
         Command::Scopes { keys: true } => Ok(list::keys()),

@@ -205,7 +205,7 @@ fn refinement(results: &[MutantResult], with_traces: bool) {
 }
 
 /// Searches for counterexamples, and shows the progress.
-pub(super) fn search_mutants(mutants: &[&'static Mutant]) -> Vec<MutantResult> {
+fn search_mutants(mutants: &[&'static Mutant]) -> Vec<MutantResult> {
     let progress = ParallelProgress::new(mutants.len(), "mutants");
     let results = mutant_search::run_all(mutants, 2, |place, mutant| {
         progress.show_with(place, || format!(": {}", mutant.name));

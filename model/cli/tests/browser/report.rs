@@ -15,10 +15,7 @@ fn report() -> Report {
     let mut report = Report::default();
     let names = ["tiny", "takeover"];
     let scopes = names.map(|name| scopes::find(name).expect("it is a scope"));
-    let how = SearchOptions {
-        coverage: true,
-        ..SearchOptions::with_threads(2)
-    };
+    let how = SearchOptions::with_threads(2);
     report.checked = scopes.map(|scope| check::run(scope, how, |_| {})).into();
     let is_small = |mutant: &&mutants::Mutant| mutant.scope != "main";
     let some: Vec<_> = mutants::ALL.iter().filter(is_small).take(6).collect();
@@ -26,10 +23,17 @@ fn report() -> Report {
     let long = "5 of 6 killed, and this line is longer than a narrow window";
     report.parts = vec![
         PartResult {
+            name: "check",
+            holds: true,
+            summary: "2 of 2 scopes exhausted".into(),
             left_out: Some("39 larger scopes".into()),
-            ..PartResult::whole("check", true, "2 of 2 scopes exhausted".into())
         },
-        PartResult::whole("mutants", false, long.into()),
+        PartResult {
+            name: "mutants",
+            holds: false,
+            summary: long.into(),
+            left_out: None,
+        },
     ];
     report.edges = [
         ("a delivery", 250_000),
@@ -60,6 +64,7 @@ fn report() -> Report {
         ],
         note: "It took 7 s.".into(),
     });
+    report.texts = vec![("The proof".into(), long.repeat(3))];
     report
 }
 

@@ -92,7 +92,6 @@ fn each_link_of_a_chain_gets_the_budgets_of_the_first() {
 #[test]
 fn the_first_walk_has_a_flag_of_its_own() {
     assert!(run(&["check", "storm", "--seconds=0", "--first-walk=64"], 3).contains("walks 64.."));
-    run(&["check", "storm", "--first-walk=64", "--from=3"], 2);
 }
 
 #[test]
@@ -104,7 +103,13 @@ fn every_search_goes_on_from_a_trace_and_gives_the_whole_path() {
     whole(
         &from(
             storm,
-            &["check", "storm", "--from=3", "--always", "last.kind != 'sync'"],
+            &[
+                "check",
+                "storm",
+                "--first-walk=3",
+                "--always",
+                "last.kind != 'sync'",
+            ],
             1,
         ),
         storm,

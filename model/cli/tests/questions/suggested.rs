@@ -43,10 +43,7 @@ fn is_a_pattern(command: &str) -> bool {
             .iter()
             .any(|it| word.contains(it))
     };
-    matches!(
-        words[..],
-        ["find" | "explore" | "diagram" | "report"] | [_, "--trace"]
-    ) || words.iter().any(is_placeholder)
+    matches!(words[..], ["find" | "explore" | "diagram"] | [_, "--trace"]) || words.iter().any(is_placeholder)
 }
 
 /// Changes `command` so that it ends or serves soon after it has read its arguments.
@@ -62,7 +59,6 @@ fn shortened(command: &str) -> String {
         ["mutants", ..] if words.get(1).is_none_or(|word| word.starts_with('-')) => {
             return format!("{command} --help");
         }
-        ["report", ..] => return format!("{command} --help"),
         ["mutants", ..] if !words.contains(&"--scope") => Some(["--scope", "base"]),
         _ => None,
     };

@@ -80,31 +80,6 @@ fn ctrl_c_prints_what_is_known_so_far() {
 }
 
 #[test]
-fn the_page_of_an_interrupted_run_gives_no_verdict_on_the_whole() {
-    let parent = tempfile::tempdir().unwrap();
-    let folder = parent.path().join("page");
-    let mut report = program("report");
-    report.arg(&folder).arg("full");
-    let mut report = report
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .spawn()
-        .unwrap();
-    // The program creates the folder as soon as it handles Ctrl-C.
-    while !folder.exists() {
-        assert_eq!(report.try_wait().unwrap(), None);
-        std::thread::yield_now();
-    }
-    press_ctrl_c(&report);
-    assert_eq!(report.wait().unwrap().code(), Some(130));
-    let page = std::fs::read_to_string(folder.join("index.html")).unwrap();
-    for verdict in [">passes<", "DOES NOT HOLD"] {
-        assert!(!page.contains(verdict), "{verdict}: {page}");
-    }
-    assert!(page.contains("Ctrl-C has stopped this run"), "{page}");
-}
-
-#[test]
 fn junit_and_json_have_the_verdict_of_the_exit_code() {
     // The words of JUnit for it, and of JSON.
     for (words, code, in_junit, in_json) in [
@@ -164,7 +139,14 @@ fn junit_and_json_have_the_verdict_of_the_exit_code() {
 #[test]
 fn the_walks_are_those_of_the_given_seed_and_number() {
     let found = run(
-        &["check", "storm", "--seconds=0", "--seed=7", "--from=9", "--json"],
+        &[
+            "check",
+            "storm",
+            "--seconds=0",
+            "--seed=7",
+            "--first-walk=9",
+            "--json",
+        ],
         3,
     );
     let found: Value = serde_json::from_str(&found).unwrap();

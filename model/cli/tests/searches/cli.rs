@@ -256,28 +256,6 @@ fn lists_are_complete() {
 }
 
 #[test]
-fn the_page_of_a_run_links_to_the_counterexamples() {
-    let directory = tempfile::tempdir().expect("there is room");
-    let path = directory.path().join("new");
-    run(&["report", &path.display().to_string(), "heartbeats"], 0);
-    let page = std::fs::read_to_string(path.join("index.html")).expect("there is a page");
-    for text in [
-        "election safety",
-        "class=\"growth\"",
-        "counterexamples/commit-beyond-match.html",
-    ] {
-        assert!(page.contains(text), "{text}: {page}");
-    }
-    for link in page
-        .split("href=\"")
-        .skip(1)
-        .filter_map(|rest| rest.split('"').next())
-    {
-        assert!(path.join(link).exists(), "{link}");
-    }
-}
-
-#[test]
 fn shells_complete_the_command() {
     let script = run(&["completions", "bash"], 0);
     assert!(

@@ -2,8 +2,8 @@
 
 use crate::cli::{output, run};
 use crate::guarantees::{assert_says, check_in};
-use katakv_model_actors::scopes;
-use katakv_model_actors::scopes::{GUARANTEES, Guarantee};
+use katakv_model_actors::scopes::{GUARANTEES, Guarantee, Selection};
+use katakv_model_actors::{Scope, scopes};
 use katakv_model_search::check::Verdict;
 use katakv_model_search::guarantee::GuaranteeReport;
 use katakv_model_search::{check, check_own};
@@ -161,10 +161,17 @@ fn a_variant_of_a_scope_beside_its_guarantee_has_its_own_figures() {
     assert_says(&text, &["n0 leads 2 1 2 epochs", "n0 leads 1 1 1 epoch"]);
 }
 
+/// The scopes that `check NAMES --with BOUNDS` searches.
+fn selected(names: [&str; 2], bounds: &str) -> Vec<Scope> {
+    let selection = Selection::new(None, &names.map(String::from)).expect("the names exist");
+    let selection = selection.with(bounds, |scope| scope);
+    selection.expect("the bounds are valid").scopes
+}
+
 #[test]
 fn other_bounds_leave_out_the_shared_scopes_unless_they_are_named() {
     let names = |bounds| {
-        let scopes = scopes::all_chosen(&["replication", "move"].map(String::from), bounds).unwrap();
+        let scopes = selected(["replication", "move"], bounds);
         Vec::from_iter(scopes.iter().map(|it| it.root_name()))
     };
     let named = [GUARANTEES[0].scopes, &["move"]].concat();
@@ -207,7 +214,7 @@ fn the_order_of_the_guarantees_changes_no_bound() {
         ["replication", "read-your-writes"],
         ["read-your-writes", "replication"],
     ] {
-        let scopes = scopes::all_chosen(&names.map(String::from), "crashes=1").unwrap();
+        let scopes = selected(names, "crashes=1");
         let shared = scopes.iter().find(|it| it.root_name() == "two-restarts");
         assert_eq!(shared.unwrap().crashes, 2, "{names:?}");
     }

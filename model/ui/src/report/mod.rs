@@ -1,4 +1,4 @@
-//! A run on one page: tables, coverage, charts, and a page for each counterexample.
+//! A run on one page: tables, charts, and a page for each counterexample.
 //!
 //! A command collects its results in a [`Report`] and writes it into a directory. The pages load nothing from
 //! elsewhere.
@@ -40,7 +40,7 @@ pub struct Edges {
 
 /// The result of one part of a run.
 pub struct PartResult {
-    /// Its command: `check`, `mutants`...
+    /// Its name: `check`, `mutants`...
     pub name: &'static str,
     /// Whether everything that ran holds.
     pub holds: bool,
@@ -53,16 +53,6 @@ pub struct PartResult {
 impl PartResult {
     /// How the summary of a part begins that the machine has kept from running.
     pub const TROUBLE: &str = "trouble with this machine";
-
-    /// The result of a part that has left nothing out.
-    pub fn whole(name: &'static str, holds: bool, summary: String) -> PartResult {
-        PartResult {
-            name,
-            holds,
-            summary,
-            left_out: None,
-        }
-    }
 
     /// The result in a few words. A part "holds" only if all of it ran.
     pub fn verdict(&self) -> &'static str {

@@ -9,7 +9,6 @@ use katakv_model_mutants::CaughtBy;
 use katakv_model_search::check::Verdict;
 use katakv_model_search::matrix::Matrix;
 use katakv_model_search::mutant_search::MutantResult;
-use katakv_model_search::unseen;
 use katakv_model_search::verdicts::{self, PropertyVerdict};
 
 /// The whole page.
@@ -28,9 +27,6 @@ pub(super) fn of(report: &Report) -> String {
         body += &chart::edges(&report.edges);
     }
     body.extend(report.seeded_bugs.as_ref().map(seeded_bugs::section));
-    if report.checked.iter().any(|checked| checked.coverage.is_some()) {
-        body += &preformatted("Coverage of the model", &unseen::render(&report.checked));
-    }
     body.extend(report.texts.iter().map(|(title, text)| preformatted(title, text)));
     format!(
         include_str!("page.html"),

@@ -80,13 +80,13 @@ pub(crate) struct Args {
     /// The seed of the random walks through deep scopes.
     #[arg(long, default_value_t = 0)]
     pub(super) seed: u64,
-    /// The number of the first random walk: where an earlier search with this seed ended [default: 0].
-    #[arg(long, value_name = "N")]
-    pub(super) first_walk: Option<u64>,
+    /// The number of the first random walk: where an earlier search with this seed ended.
+    #[arg(long, value_name = "N", default_value_t = 0)]
+    pub(super) first_walk: u64,
     /// Begin at the end of this trace: a file, or a mutant for its counterexample. The budgets of the scope
-    /// count from there, and the result is the whole path. A number here is the older form of --first-walk.
+    /// count from there, and the result is the whole path.
     #[arg(long, value_name = "TRACE")]
-    pub(super) from: Vec<String>,
+    pub(super) from: Option<String>,
     /// Only share K of N, to divide the work among machines: every N-th exhaustive scope, and walks of its own through each deep one.
     #[arg(long, value_name = "K/N")]
     pub(super) shard: Option<Shard>,
@@ -109,23 +109,6 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    /// The number of the first random walk, and the trace of `--from`.
-    pub(super) fn beginnings(&self) -> Result<(u64, Option<&str>), ExitCode> {
-        let numbers = self.from.iter().filter_map(|from| from.parse::<u64>().ok());
-        let walks = Vec::from_iter(numbers.chain(self.first_walk));
-        let traces = Vec::from_iter(self.from.iter().filter(|from| from.parse::<u64>().is_err()));
-        if walks.len() > 1 || traces.len() > 1 {
-            return Err(error(
-                USAGE,
-                "give at most one trace with --from, and one number with --first-walk",
-            ));
-        }
-        Ok((
-            walks.first().copied().unwrap_or(0),
-            traces.first().map(|trace| trace.as_str()),
-        ))
-    }
-
     /// The scopes to search, before `--from` raises their budgets.
     pub(super) fn selection(&self, prefix: &Prefix) -> Result<Selection, ExitCode> {
         let default = [prefix.scope_name().unwrap_or("quick").to_owned()];
