@@ -59,7 +59,7 @@ use std::process::ExitCode;
 
 /// Runs the command that the process was started with.
 pub fn main() -> ExitCode {
-    let matches = help::with_groups(Args::command(), &args::GROUPS).get_matches();
+    let matches = help::with_groups(Args::command(), &args::GROUPS, &args::FOR_CONTRIBUTORS).get_matches();
     let args = Args::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     let junit = args.junit.as_deref();
     let name = matches.subcommand_name().unwrap_or("main job");

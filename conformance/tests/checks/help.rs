@@ -65,7 +65,7 @@ fn the_commands_of_the_store_come_in_groups() {
         ("data commands", "scan"),
         ("cluster commands", "balance"),
         ("repair commands", "rebuild"),
-        ("other commands", "lockstep"),
+        ("other commands", "bench"),
     ] {
         assert!(listed(&text, heading).contains(&command), "{command}: {text}");
     }
@@ -77,7 +77,7 @@ fn the_checkers_begin_with_the_guarantees_and_group_their_commands() {
         .each_ref()
         .map(|guarantee| guarantee.name);
     for (program, first, others) in [
-        ("katakv-model", "check", &["golden", "completions"][..]),
+        ("katakv-model", "check", &["completions"][..]),
         ("katakv-conformance", "replay", &["report", "completions"]),
     ] {
         let text = help(program, 100);
@@ -85,5 +85,22 @@ fn the_checkers_begin_with_the_guarantees_and_group_their_commands() {
         assert_eq!(listed(&text, "commands")[0], first, "{text}");
         // A new command would land here, until it is given a group.
         assert_eq!(listed(&text, "other commands"), others, "{text}");
+    }
+}
+
+#[test]
+fn the_commands_for_contributors_come_last() {
+    for (program, commands) in [
+        ("katakv", &["lockstep"][..]),
+        ("katakv-model", &["golden"]),
+        ("katakv-conformance", &["matrix", "mutate"]),
+    ] {
+        let text = help(program, 100);
+        assert_eq!(listed(&text, "contributor commands"), commands, "{text}");
+        assert!(listed(&text, "commands").ends_with(commands), "{text}");
+        assert!(
+            text.find("\n  help ") < text.find("Contributor commands"),
+            "{text}"
+        );
     }
 }

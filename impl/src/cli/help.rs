@@ -4,13 +4,17 @@ use clap::Command;
 
 /// The heading of each group, and its first command. A group reaches up to the next one, in the order in
 /// which the commands are declared.
-const GROUPS: [(&str, &str); 5] = [
+const GROUPS: [(&str, &str); 6] = [
     ("Server commands", "dev"),
     ("Data commands", "put"),
     ("Cluster commands", "status"),
     ("Backup and repair commands", "backup"),
     ("Other commands", "bench"),
+    ("Contributor commands", "lockstep"),
 ];
+
+/// The position of the contributors' commands. Clap lists its own command `help` at position 999.
+pub(super) const AFTER_HELP: usize = 1000;
 
 /// Help text wraps at the width of the terminal, or at this column if the terminal is wider.
 const COLUMNS_MAX: usize = 100;

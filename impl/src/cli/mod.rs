@@ -121,9 +121,10 @@ enum Command {
     CheckData(check_data::Args),
     Rebuild(init::RebuildArgs),
     Bench(bench::Args),
-    Lockstep(lockstep::Args),
     Completions(completions::Args),
     Man(man::Args),
+    #[command(display_order = help::AFTER_HELP)]
+    Lockstep(lockstep::Args),
 }
 
 impl Command {

@@ -7,14 +7,23 @@ const GUARANTEES: &str = "  \
   failover          A new leader takes over, with every committed write.
   read-your-writes  A client reads its own write, or learns that it was lost.";
 
+/// Clap lists its own command `help` at position 999.
+const AFTER_HELP: usize = 1000;
+
 /// Makes the help of `program` begin with the guarantees, and list its commands in `groups`. Each group has a heading and
-/// the names of its commands. Commands without a group follow the last one. Clap itself has only one heading for all.
-pub fn with_groups(program: Command, groups: &[(&str, &[&str])]) -> Command {
+/// the names of its commands. Commands without a group follow the last one. The commands for `contributors` end the list,
+/// under a heading of their own. Clap itself has only one heading for all.
+pub fn with_groups(program: Command, groups: &[(&str, &[&str])], contributors: &[&str]) -> Command {
     let names = Vec::from_iter(groups.iter().flat_map(|(_, names)| names.iter().copied()));
     let program = program.mut_subcommands(|command| {
-        let position = names.iter().position(|name| *name == command.get_name());
-        command.display_order(position.unwrap_or(names.len()))
+        let position_in = |names: &[&str]| names.iter().position(|name| *name == command.get_name());
+        let position = match position_in(contributors) {
+            Some(position) => AFTER_HELP + position,
+            None => position_in(&names).unwrap_or(names.len()),
+        };
+        command.display_order(position)
     });
+    let groups = [groups, &[("Contributor commands", contributors)]].concat();
     let style = *program.get_styles().get_header();
     let heading = |text: &str| format!("\n{style}{text}:{style:#}\n");
 

@@ -15,14 +15,16 @@ use katakv_replay::traces::Shard;
 use std::path::PathBuf;
 
 /// The headings in `--help`, each with its commands.
-pub(super) const GROUPS: [(&str, &[&str]); 6] = [
+pub(super) const GROUPS: [(&str, &[&str]); 5] = [
     ("Replay commands", &["replay", "generate"]),
+    ("Custom node commands", &["test", "replica"]),
     ("Cluster commands", &["simulate", "failover", "lifecycle"]),
     ("Recording commands", &["validate", "show"]),
-    ("Custom node commands", &["test", "replica"]),
-    ("Mutation testing commands", &["matrix", "mutate"]),
     ("Other commands", &["report", "completions"]),
 ];
+
+/// The commands for those who change KataKV itself.
+pub(super) const FOR_CONTRIBUTORS: [&str; 2] = ["matrix", "mutate"];
 
 const EXAMPLES: &str = "\
 Without a command, this program runs the main job. It checks each guarantee in the model and on the real code, \

@@ -42,11 +42,14 @@ const GROUPS: [(&str, &[&str]); 4] = [
     ),
     (
         "Counterexample commands",
-        &["explore", "mutants", "find", "diagram"],
+        &["explore", "find", "mutants", "diagram"],
     ),
     ("Listing commands", &["scopes", "properties"]),
-    ("Other commands", &["golden", "completions"]),
+    ("Other commands", &["completions"]),
 ];
+
+/// The commands for those who change KataKV itself.
+const FOR_CONTRIBUTORS: [&str; 1] = ["golden"];
 
 /// Checks KataKV's three guarantees in a model of its protocol.
 #[derive(Parser)]
@@ -119,7 +122,7 @@ enum Command {
 
 /// Runs the command that the process was started with.
 pub(crate) fn run() -> ExitCode {
-    let matches = help::with_groups(Args::command(), &GROUPS).get_matches();
+    let matches = help::with_groups(Args::command(), &GROUPS, &FOR_CONTRIBUTORS).get_matches();
     let args = Args::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     let ended = match args.command {
         Command::Check(args) => check::run(&args),
