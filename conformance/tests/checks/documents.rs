@@ -17,7 +17,7 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 
-/// Every document, with its name. The change log also has what was.
+/// Every document, with its name. The change log also has what was, and `commands.md` is the programs' own help.
 fn documents() -> Vec<(String, String)> {
     let of = |dir: PathBuf| std::fs::read_dir(dir).expect("the sources are here");
     let folders = [
@@ -36,7 +36,7 @@ fn documents() -> Vec<(String, String)> {
     let files = files.map(|file| file.expect("it can be read").path());
     let documents = files.filter(|file| file.extension().is_some_and(|kind| kind == "md"));
     documents
-        .filter(|file| !file.ends_with("CHANGELOG.md"))
+        .filter(|file| !file.ends_with("CHANGELOG.md") && !file.ends_with("commands.md"))
         .map(|file| {
             let text = std::fs::read_to_string(&file).expect("it is text");
             (file.display().to_string(), text)

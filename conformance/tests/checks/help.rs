@@ -1,7 +1,14 @@
-//! The layout of `--help`. `katakv_checks.examples` runs its examples.
+//! The layout of `--help`, and the reference that is made from it. `katakv_checks.examples` runs its examples.
 
 use std::path::Path;
 use std::process::Command;
+use std::{env, fs};
+
+const REFERENCE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../specs/running/commands.md");
+
+/// `cargo test` with one test target does not build the other two programs.
+const UPDATE: &str =
+    "cargo build && UPDATE_GOLDENFILES=1 cargo test --workspace --test checks help::the_reference";
 
 /// The help of `command`, such as `katakv node add`, in a terminal with that many columns.
 fn help(command: &str, columns: usize) -> String {
@@ -10,9 +17,28 @@ fn help(command: &str, columns: usize) -> String {
     let output = Command::new(program)
         .args(&words[1..])
         .arg("--help")
+        // The help of a flag shows the value of its environment variable.
+        .env_clear()
         .env("COLUMNS", columns.to_string())
         .output();
-    String::from_utf8_lossy(&output.expect("the program was built with this test").stdout).into_owned()
+    let output = output.expect("the program was built with this test");
+    assert!(output.status.success(), "{command}: {output:?}");
+    String::from_utf8_lossy(&output.stdout).into_owned()
+}
+
+/// `command` and all commands below it, in the order of their help.
+fn with_subcommands(command: &str) -> Vec<String> {
+    let mut all = vec![command.to_owned()];
+    for name in listed(&help(command, 100), "commands") {
+        all.extend(with_subcommands(&format!("{command} {name}")));
+    }
+    all
+}
+
+fn all_commands() -> Vec<String> {
+    ["katakv", "katakv-model", "katakv-conformance"]
+        .map(with_subcommands)
+        .concat()
 }
 
 /// The commands that a help text lists, under the headings that end with `heading`.
@@ -36,9 +62,9 @@ fn examples(help: &str) -> Vec<&str> {
 
 #[test]
 fn every_help_wraps_at_100_columns_or_at_the_terminal() {
-    let mut commands = Vec::from(["katakv", "katakv-model", "katakv-conformance"].map(str::to_owned));
-    let mut pages = 0;
-    while let Some(command) = commands.pop() {
+    let commands = all_commands();
+    assert!(commands.len() > 70, "{commands:?}");
+    for command in commands {
         for (columns, width) in [(200, 100), (90, 90)] {
             let text = help(&command, columns);
             let too_long = text.lines().find(|line| line.chars().count() > width);
@@ -47,14 +73,31 @@ fn every_help_wraps_at_100_columns_or_at_the_terminal() {
         let text = help(&command, 100);
         // A wrapped example would run without its last options when it is pasted.
         assert_eq!(examples(&help(&command, 80)), examples(&text));
-        commands.extend(
-            listed(&text, "commands")
-                .iter()
-                .map(|name| format!("{command} {name}")),
-        );
-        pages += 1;
     }
-    assert!(pages > 70, "{pages}");
+}
+
+#[test]
+fn the_reference_has_the_help_of_every_command() {
+    let mut expected = format!(
+        "# Commands\n\n\
+         This page lists every command and flag of `katakv`, `katakv-model` and `katakv-conformance`.\n\
+         It is generated from their `--help`, by this command:\n\n\
+         ```sh\n{UPDATE}\n```\n"
+    );
+    for command in all_commands() {
+        let heading = if command.contains(' ') { "###" } else { "##" };
+        let text = help(&command, 100);
+        let text = Vec::from_iter(text.lines().map(str::trim_end)).join("\n");
+        expected += &format!("\n{heading} {command}\n\n```text\n{text}\n```\n");
+    }
+    if env::var_os("UPDATE_GOLDENFILES").is_some() {
+        fs::write(REFERENCE, &expected).unwrap();
+    }
+    let stored = fs::read_to_string(REFERENCE).unwrap_or_default();
+    assert!(
+        stored.lines().eq(expected.lines()),
+        "{REFERENCE} is outdated: run `{UPDATE}`"
+    );
 }
 
 #[test]

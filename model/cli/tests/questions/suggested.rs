@@ -132,6 +132,8 @@ fn no_suggested_command_is_wrong_usage() {
     ["specs", "model"]
         .iter()
         .for_each(|folder| files(&root.join(folder), &mut sources));
+    // This page only repeats the help texts of the sources.
+    sources.retain(|path| !path.ends_with("commands.md"));
     let has_ending = |path: &PathBuf, ending| path.extension().is_some_and(|it| it == ending);
     let mut texts = vec![advice_of_the_explorer()];
     for path in sources
