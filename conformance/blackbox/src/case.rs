@@ -16,6 +16,8 @@ use std::collections::{BTreeSet, VecDeque};
 const FIRST_QUESTION: u64 = 100;
 
 /// A test vector: one line of a file of `--export`. It begins with an empty disk.
+/// Exported cases always expect `vote`, so a runner must translate `vote_for`. A new release adds cases only
+/// at the end of a file.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Case {

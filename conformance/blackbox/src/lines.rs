@@ -39,6 +39,7 @@ json_types! {
     }
 
     /// A line on the node's stdout: all that follows from one input.
+    /// The suite ignores unknown keys. An empty list may be null or missing, and `1.0` is an integer.
     #[derive(Default)]
     pub struct Answer {
         /// That of the input.
@@ -87,6 +88,8 @@ json_types! {
 
     pub struct Envelope { pub to: u8, pub message: Message }
 
+    /// The exact mode tests neither lost disks nor linearizable reads. So `append` has no field `durable`,
+    /// and `confirm` and `confirmed` have no field `round`. The suite ignores these fields in answers.
     #[serde(tag = "type")]
     pub enum Message {
         Append {
@@ -116,7 +119,9 @@ json_types! {
         Get { id: u64, key: String, seen: EntryId },
     }
 
-    /// `id` is that of the request.
+    /// `id` is that of the request. A `put` gets `written`, `unknown`, `not_leader`, `not_serving` or `busy`.
+    /// A `get` is answered at once, with `value`, `not_caught_up` or `lost`. A missing value, or an unknown
+    /// leader, is null.
     #[serde(tag = "type")]
     pub enum Reply {
         Written { id: u64, at: EntryId, copies: u8 },

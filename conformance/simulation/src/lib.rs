@@ -4,6 +4,17 @@
 //! network, disks and clocks are simulated. So the same seed gives the same bytes, and every failure can be
 //! seen again.
 //!
+//! Simulated nodes have tiny buffers and files. So a few keys trigger what a real server does rarely, such as
+//! backpressure. The report marks a mechanism that no run has triggered with NEVER.
+//!
+//! The simulation has these limits:
+//!
+//! - It leaves out the real storage engine, a standard error that blocks, and stale sectors. Where a read of
+//!   a table would hang, the whole process pauses.
+//! - Seeded runs record their events, so a node exits where it would halt a replica. They also use the
+//!   default election timeouts and Redis settings. The lasting outages cover these three cases.
+//! - A rebuild always finds an empty disk, and operations runs have no Redis clients.
+//!
 //! | folder | what it does |
 //! |---|---|
 //! | `plan` | what happens in a run: it follows from the seed |

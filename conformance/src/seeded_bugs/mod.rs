@@ -12,6 +12,11 @@
 //!
 //! Each runs in a process of its own, since a bug may crash it or let it hang.
 //!
+//! The simulation misses bugs that need a snapshot and a checkpoint within a few disk calls, that only delay
+//! an answer, or that need certificates or stalling clients. The result of `--layer replay` overstates how
+//! well the replay finds unknown bugs, because the replay was developed against these bugs. CI does not run
+//! the matrix, which takes more than an hour.
+//!
 //! | file | what it holds |
 //! |---|---|
 //! | `*.toml` | the bugs, by the part that they are in |

@@ -1,4 +1,8 @@
 //! Finds peers whose addresses have changed, and has the cluster's list corrected.
+//!
+//! A process tries the addresses from `nodes`, from the cluster's list, and from `join`. An old address may
+//! belong to another cluster's node. That node executes nothing, because each request names its cluster. No
+//! correction undoes an address that an operator has set with `katakv node address`.
 
 use crate::health::{Health, PeerHealth};
 use crate::inbox::Inbox;

@@ -1,5 +1,8 @@
 /* Before the interpreter reads anything, it gives up all that it does not need. A script that takes over the process can
- * then compute, take memory up to a bound, and talk to the server. */
+ * then compute, take memory up to a bound, and talk to the server.
+ *
+ * Without the filter of system calls, the child cannot open files or start processes, but it can still remove
+ * files and send signals as the server's user. A child that has answered is not timed while it is idle. */
 
 #define _GNU_SOURCE
 #include <sys/resource.h>

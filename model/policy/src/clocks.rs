@@ -4,6 +4,9 @@
 //! its steady (monotonic) clock. From that it knows an interval in which each other clock is now (Marzullo
 //! 1984, as in NTP). The process keeps its own time unless most clocks are *certainly* elsewhere. A slow
 //! network or a pause only makes the intervals wider, and never moves the time of a correct clock.
+//!
+//! The log and backups keep a wrong time that the cluster once had. Nodes ignore such a time if it is more
+//! than two seconds ahead of their clocks.
 
 /// What another clock has shown at some moment between a question and its answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -7,6 +7,10 @@
 //!
 //! A disk is only sick *in comparison* with those of the peers. If all are slow, another leader would be no faster.
 //! Safety depends on none of this: a leader may step down at any moment.
+//!
+//! The comparison can be outdated, because a peer reports its last eight writes for up to 30 s. If all disks
+//! of an idle cluster become slow, the first node that writes often counts as sick until its peers have
+//! written too. That costs one transfer for each of its partitions.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;

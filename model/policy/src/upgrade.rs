@@ -10,6 +10,9 @@
 //! A single step would not be safe. A node could say that it speaks a version, and be downgraded before it
 //! hears that the version is active. The node would then start, but no peer would talk to it. A promise
 //! prevents that: it is durable, and older programs refuse a disk that has one.
+//!
+//! A rebuilt node learns the version from its peers' greetings. `model/cli/tests/sweeps/upgrade.rs` tries
+//! every order of these steps for three nodes and two versions, with one lost disk.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;

@@ -346,6 +346,8 @@ impl Model for Explored {
     }
 
     /// Without the last `always` property, Stateright would report a search with a gap as complete.
+    /// Stateright's `/.status` can express a stopped search only as a violation. So that property is violated
+    /// after "Stop" or at a limit, although the protocol is not wrong.
     fn properties(&self) -> Vec<Property<Self>> {
         let mut listed = self.listed.properties();
         let goes_on = |model: &Self, state: &Self::State| model.violated(state) != UNKNOWN;

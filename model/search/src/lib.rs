@@ -1,5 +1,10 @@
 //! Searches of KataKV's model.
 //!
+//! The searches use no partial-order reduction. Such a reduction may postpone a replica's steps only if they
+//! send nothing to the chosen replica, and no property sees them. Here any step may send a message, and the
+//! properties read all replicas. Sleep sets would be sound, but they save no states, only steps, which are
+//! cached.
+//!
 //! | file | what it does |
 //! |---|---|
 //! | `check` | searches scopes, exhaustively or by random walks, and reports the result |

@@ -1,4 +1,6 @@
 //! The steps of a path. Each gives one replica one input. A message that no step delivers is lost.
+//!
+//! A saved path lists these steps as JSON. `path.rs` has the other keys of that file.
 
 use super::payload::Payload;
 use crate::lines::Level;
@@ -11,6 +13,8 @@ use std::sync::Arc;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case", deny_unknown_fields)]
 pub enum Action {
+    /// The most similar message of the same kind on that link arrives. A message's kind is its `type`,
+    /// `kind`, `msg_type` or `t`, the first word of a list, or else the keys of an object.
     Deliver {
         from: u8,
         to: u8,
@@ -19,50 +23,26 @@ pub enum Action {
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         again: bool,
     },
-    Timeout {
-        node: u8,
-        timer: String,
-    },
+    /// A running timer fires.
+    Timeout { node: u8, timer: String },
     /// The unsynced records of the oldest so many `answers` become durable.
-    Sync {
-        node: u8,
-        answers: usize,
-    },
+    Sync { node: u8, answers: usize },
     /// The replica restarts. Of its unsynced records, those of the oldest `keep` answers have reached the
     /// disk.
-    Crash {
-        node: u8,
-        keep: usize,
-    },
-    Put {
-        node: u8,
-        writes: Vec<Write>,
-    },
+    Crash { node: u8, keep: usize },
+    /// Clients send these writes. Their ids must grow along the path.
+    Put { node: u8, writes: Vec<Write> },
     /// New sessions read `key`, or else every key, and so do the sessions that have written it last.
-    Read {
-        node: u8,
-        key: Option<String>,
-    },
+    Read { node: u8, key: Option<String> },
     /// One of the actions that the node offers.
     #[serde(rename = "action")]
-    Named {
-        node: u8,
-        name: String,
-    },
+    Named { node: u8, name: String },
     /// A new replica starts with an empty disk, and is no member yet.
-    Join {
-        node: u8,
-    },
+    Join { node: u8 },
     /// The replica is asked to make these the voting members.
-    Members {
-        node: u8,
-        members: BTreeSet<u8>,
-    },
+    Members { node: u8, members: BTreeSet<u8> },
     /// The replica learns that its connection to `peer` is lost.
-    Disconnect {
-        node: u8,
-        peer: u8,
-    },
+    Disconnect { node: u8, peer: u8 },
 }
 
 /// Its value is `v` and its id, so a value names its write.

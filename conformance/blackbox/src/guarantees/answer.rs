@@ -33,10 +33,12 @@ pub struct Answer {
 #[derive(Debug, PartialEq, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "PromisesReply"))]
 pub struct Reply {
+    /// The id of the request. The suite never uses an id twice in a run.
     pub id: u64,
     #[serde(rename = "type")]
     pub outcome: Outcome,
-    /// `written` and `value` have it.
+    /// `written` and `value` have it. The suite compares only indexes, and the writes of one batch may share
+    /// one.
     pub at: Option<EntryId>,
     pub value: Option<String>,
     /// `lost` may name its entries: those of `epoch` from `first` to `last`.

@@ -7,6 +7,9 @@
 //! A process gets a new input only after it has itself given every earlier answer of that incarnation. So
 //! the checker sees one real execution even if the node is not deterministic: a process that answers
 //! differently has diverged, and its answer reaches neither the checker nor another replica.
+//!
+//! Between two answers to the same inputs, only the order may vary: that of JSON keys, of replies, of
+//! messages to different replicas, and of all messages on unordered links.
 
 use super::answer::Answer;
 use super::budget::Budget;

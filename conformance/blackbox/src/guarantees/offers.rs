@@ -28,12 +28,15 @@ const TIMER_RATIO_MAX: f64 = 1000.0;
 #[serde(default, deny_unknown_fields)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Offers {
+    /// When the node can acknowledge a write: once it is on one disk (`leader`), on a majority (`quorum`), or
+    /// on `all`. A failover may lose a write at level `leader`, until a read has shown it.
     pub levels: Vec<Level>,
     pub reads: Reads,
     pub links: Links,
     /// The name of each timer, and its duration in any unit.
     pub timers: BTreeMap<String, f64>,
     /// The name of each limit, and the values that it may have.
+    /// The very first `start`, which asks for the offers, lacks these limits.
     pub limits: BTreeMap<String, Vec<Value>>,
     /// The lasting faults in spite of which a write at level `quorum` succeeds.
     pub tolerates: Vec<Tolerance>,
@@ -61,7 +64,9 @@ pub enum Reads {
     /// Every replica answers from what it has applied.
     Stale,
     /// Any replica may refuse. A value is no older than what any client was told before the get was sent.
+    /// The `seen` of a get is always empty.
     Linearizable,
+    /// The node answers no reads.
     None,
 }
 
@@ -83,10 +88,13 @@ pub enum Links {
     /// As TCP with new connections: no message overtakes another one, or reaches a later life of its
     /// receiver.
     Ordered,
+    /// A message may overtake another one, or reach its receiver after a restart.
     Unordered,
     /// Unordered, and a message may arrive again.
     Duplicating,
     /// Ordered, and both ends are told of each loss.
+    /// After a loss or a crash, nothing newer arrives until each running end has got the input
+    /// `disconnected`.
     Connections,
 }
 

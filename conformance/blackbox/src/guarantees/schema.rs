@@ -26,6 +26,7 @@ enum Event {
     /// Forget everything, and recover from `records`.
     Start {
         id: u8,
+        /// The peers are always those of the initial members, even if the members have changed since.
         peers: Vec<u8>,
         limits: Map<String, Value>,
         /// For all random numbers. Each incarnation of a replica gets another one.
@@ -44,7 +45,8 @@ enum Event {
     Requests { requests: Vec<Request> },
     /// Take one of `offers.actions`, or ignore it.
     Action { name: String },
-    /// Make these replicas the voters, or ignore it.
+    /// Make these replicas the voters. They are at least two. The replica may make the change, a part of it,
+    /// or none, and does not reply. A removed replica keeps running, and may be added again.
     Members { members: Vec<u8> },
     /// The connection to `peer` is lost.
     Disconnected { peer: u8 },
@@ -61,11 +63,14 @@ pub struct PromisesAnswer {
     replies: Option<Vec<Reply>>,
     /// Starts this timer in place of all that run.
     timer: Option<String>,
+    /// The names of timers to start, beside those that run. A timer fires once.
     start_timers: Option<Vec<String>>,
+    /// The names of timers to stop.
     stop_timers: Option<Vec<String>>,
     /// The epoch in which the replica leads now.
     leads: Option<u64>,
-    /// The voters, as the replica knows them.
+    /// The voters, as the replica knows them. If members can change, say them in every answer: after a
+    /// change, a new write must reach the members that the acknowledging replica names.
     members: Option<Vec<u8>>,
     /// In the answer to `start`.
     offers: Option<Offers>,
@@ -73,6 +78,7 @@ pub struct PromisesAnswer {
 
 #[derive(JsonSchema)]
 struct PromisesEnvelope {
+    /// A replica may send to itself.
     to: u8,
     message: Value,
 }

@@ -1,4 +1,8 @@
 // hashicorp/raft, unchanged, on the kit for Go. LOG=1 writes the library's log to stderr.
+//
+// Known bugs can hide new ones. `--limit read=barrier` avoids stale-read, `--limit atomic_vote=true` avoids
+// torn-vote, and `--limit trailing=10240` avoids snapshot-loop. `--limit fast_path=false` avoids the race of
+// https://github.com/hashicorp/raft/pull/701.
 package main
 
 import (

@@ -3,6 +3,9 @@
  * Each call of the library to its disk is one record, and the sync of that record runs the call's callback.
  * The calls for term and vote have none: they block in the library's own backend. So outputs wait for those
  * records.
+ *
+ * A read first commits a barrier, which only a leader can do. So the adapter reads only at the leader. To
+ * read at followers too, pass `--offer reads=stale --limit barriers=false`.
  */
 #include "wire.h"
 #include <stdlib.h>

@@ -1,6 +1,9 @@
 //! The tests that look for mistakes. Each runs once without any, to find out which functions it calls. Then only those
 //! look for a mistake that call its function. Quick ones come first, those that call little else, those that
 //! are named like it, and those of another module than the ones before.
+//!
+//! Tests count as failed if they take three times as long as usual, plus ten seconds. Without a budget,
+//! `--seconds` may leave out a slow test, so a reported survivor may be false.
 
 use crate::changes::{ACTIVE, REACHED};
 use crate::run::passes;

@@ -1,4 +1,9 @@
-"""Measures memory, descriptors and disk space, and says whether they level off."""
+"""Measures memory, descriptors and disk space, and says whether they level off.
+
+Under the soak test's load, a node's files typically take 1.3 times the live data, and 2.8 times at the peak.
+So on one node the test cannot tell a leak from waste below 1.5 times the live data. The sum of all disks may
+grow by only a fifth of the live data in the last third of the run.
+"""
 
 import os
 import re

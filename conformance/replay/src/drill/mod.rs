@@ -8,6 +8,9 @@
 //! | `outcomes` | the reply to a write that the router has not heard of in time, with what the write has done |
 //! | `cures` | what a follower may do after a restart without its fault, with what any follower may do |
 //! | `links` | the time to recover after a long or silent cut, with the guaranteed time |
+//!
+//! `outcomes` and `cures` were written for two bugs that the other generated tests had missed. So catching
+//! those two bugs is no measure of the suite.
 
 mod answers;
 mod cures;

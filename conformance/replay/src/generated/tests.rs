@@ -1,3 +1,6 @@
+//! Checks the generated tests. Above all, each mutant's test must fail once its bug is switched on in the
+//! real nodes. Where the real code has no switch, the bug is switched on in the model instead.
+
 use super::select::{branches_of, goals, mutants_of};
 use super::*;
 use crate::real::{Mismatch, RealCluster};

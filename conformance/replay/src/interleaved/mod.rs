@@ -4,6 +4,10 @@
 //! flushes, checkpoints, segments, caches. These are stuttering steps, which must not change the model's state.
 //! Each trace needs new nodes and many recoveries, so this replay takes far fewer traces than `harness`.
 //!
+//! The log's segments hold only a few hundred bytes here, so they rotate often. A crash keeps only what the
+//! node has really synced, and the unsynced records that the trace lets survive. So a node that skips a sync
+//! diverges.
+//!
 //! | file | what it holds |
 //! |---|---|
 //! | `schedule` | a trace with server steps, chosen by a seed or read from a file |

@@ -1,4 +1,10 @@
 //! What the faults of a run excuse. Each excuses one replica, or the clocks, for its own span of time.
+//!
+//! While a clock is wrong or a leader is held up, a key may expire early or late. That is a documented limit
+//! of TTLs.
+//!
+//! A replica that was removed, or has lost its disk, has lost its quarantine too. That is allowed, because a
+//! write at level `leader` is on only one disk.
 
 use super::service;
 use crate::plan::{Fault, FaultKind};

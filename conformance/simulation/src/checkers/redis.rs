@@ -75,6 +75,8 @@ fn may_look_late(excuses: Excuses<'_>, from: Duration, to: Duration) -> bool {
 
 /// An addition of an abandoned pipeline that was executed, although the one before it, in another partition, was still
 /// missing long after the client had left. If a full disk has refused that one, it is missing although it was not under way.
+/// That case is excused. As the manual says, the one write of an abandoned pipeline that is under way may
+/// take effect.
 fn begun_late(
     operations: &[RedisOperation],
     is_excused: impl Fn(Duration, Duration) -> bool,

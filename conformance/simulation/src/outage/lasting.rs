@@ -4,6 +4,11 @@
 //! 1. With one faulty replica, reads and quorum writes succeed again in time.
 //! 2. If that replica can still vote and log, they do so again after a second fault.
 //! 3. When all faults have ended, every replica serves again, without an operator.
+//!
+//! The guaranteed time begins when a request first meets the fault. For a hanging flush, that is when the
+//! memtable is full, or after 10 s. For slow syncs of the leader, it is after seven of them. A split vote
+//! adds one election timeout, and the restart of a needed replica adds three. Raising `timing.heartbeat_ms`
+//! adds 24 heartbeats.
 
 use super::inject::{BULK_BYTES, UNTIL_HEALED};
 use super::probe::{Pending, RECOVERY_MAX, finish};

@@ -1,5 +1,12 @@
 //! Generated outages. Each combines a kind of fault, the work that the fault interrupts, and a workload.
 //!
+//! An outage has four stages. The first three repeat: for a leader, a follower, and sometimes the router.
+//!
+//! 1. The work is provoked until a node reports it. The test fails if none does.
+//! 2. The fault begins. If the cluster must mask it, it lasts until a write has succeeded.
+//! 3. The fault ends, and the replicas must agree.
+//! 4. All nodes lose power and restart, and the clients' results are checked.
+//!
 //! | file | what it does |
 //! |---|---|
 //! | this one | says which combinations are feasible, and names them |

@@ -269,6 +269,9 @@ impl Fault {
     }
 
     /// Whether the store promises to survive both in one run.
+    ///
+    /// A run whose faults are drawn ahead lets only one node lose data, because nobody knows beforehand when
+    /// a rebuild ends. The bootstrap and operations runs lose several disks.
     pub(super) fn goes_with(&self, other: &Fault) -> bool {
         let others = other.classes();
         self.classes().into_iter().all(|(node, one, during)| {

@@ -2,6 +2,9 @@
 //!
 //! All partitions share the log, and only a sync with a record of the trace's partition may wait. The node's event log
 //! says which sync that is. It also says when a timer has fired.
+//!
+//! The model has no memtable, so flushes are held back. A flush is allowed only for a compaction, or before a
+//! crash in which the trace says that the store keeps its data.
 
 use super::partition;
 use crate::cluster::Cluster;

@@ -144,6 +144,10 @@ impl Gate {
     }
 
     /// Releases a frame, on the connection that its sender has now.
+    ///
+    /// A trace may deliver a message after its sender has restarted. The frame then travels as if the new
+    /// process had sent it. A server would refuse the message if the new process's `Restarted` had arrived
+    /// first. In that case the model drops the message, so no trace delivers it.
     pub fn deliver(
         &self,
         cluster: &Cluster<'_>,

@@ -50,6 +50,7 @@ impl Servers<'_> {
             // A replica that has left asks every member that the layout names whether it was removed.
             (.., Message::PreVote { .. }) => has_left && !model.contains(&describe(real)),
             // When `node` restarts, its peers repeat their open questions on the new connections.
+            // The model has no step for reconnecting.
             (from, _, message) => *from != node && message.is_question(),
         };
         let real = BTreeSet::from_iter(sent.iter().filter(|real| !is_permitted(real)).map(describe));
@@ -63,6 +64,8 @@ impl Servers<'_> {
     }
 
     /// A server may drop an acknowledgement that it has sent before, and continues a transfer instead of beginning another.
+    /// A repeated acknowledgement would tell the leader nothing new, and in the model a snapshot is a single
+    /// message.
     fn may_omit(&self, expected: &Sent) -> bool {
         let ends = |(from, to, message): &Sent| (*from, *to, message.epoch());
         match expected.2 {
@@ -85,6 +88,8 @@ fn transfer_of(message: &Message) -> Option<u64> {
 }
 
 /// A message names its entries and its snapshot by their ids. The validator and the reads check what is in them.
+/// Contents are not compared here, because the replay may rename a key to keep all keys in one partition, and
+/// a server sends a snapshot's data separately.
 fn describe((from, to, message): &Sent) -> String {
     let mut message = message.clone();
     match &mut message {

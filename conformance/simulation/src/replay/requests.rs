@@ -1,8 +1,12 @@
 //! Has real clients send the requests of the trace.
 //!
 //! A put or get of the trace begins as an operation of a real session. Its request comes to the gate, which steers it to the
-//! node that the trace names, and releases it when the trace does. Requests that no session can make, such as a retry at a
-//! chosen moment, go through the replay's own connections.
+//! node that the trace names, and releases it when the trace does. The replay removes the write id and the
+//! waiting time from that request, because the model's request has neither.
+//!
+//! Requests that no session can make go through the replay's own connections: deletes, batches, transactions,
+//! retries, a second client's reads, requests that are due while all real clients wait, and those of a client
+//! that has given up in the trace.
 
 use super::gate::Call;
 use super::sessions::{IN_TRACE, Operation, Sessions};
@@ -161,6 +165,7 @@ impl Servers<'_> {
     /// Compares the replies that all servers have written to their connections with those of the model's `node`.
     pub(super) fn compare_replies(&mut self, node: NodeId, effects: &[Effect]) -> anyhow::Result<()> {
         let Servers { gate, requests, .. } = self;
+        // A real client closes a connection that stays silent. Replies on a closed one are not compared.
         requests.pending.retain(|(_, call)| gate.is_open(call.link));
         let is_pending = |id| {
             requests

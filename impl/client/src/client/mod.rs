@@ -25,6 +25,20 @@
 //! The folder `examples` has a counter, a job queue, and a session that moves between two services. Keys and
 //! values can be `&str`, `String`, `&[u8]` or `Vec<u8>`.
 //!
+//! The crate `katakv` is this library if you turn its default features off. The library needs tokio. Run an
+//! example against `katakv dev`, as in `cargo run -p katakv --example counter`.
+//!
+//! Create one [`Client`], with the address of a router or with those of all nodes, and clone it for your
+//! tasks. The clones share their connections. Give the client your cluster's id with
+//! [`Client::with_cluster_id`], so that another cluster refuses its requests if an address is reused.
+//!
+//! Give each user or task its own [`Session`], which makes its reads see its earlier writes. A session can be
+//! printed as a token, and [`Client::merge`] combines the sessions of parallel tasks.
+//!
+//! The client finds the leader, follows failovers and retries by itself, until the timeout of its
+//! [`ClientOptions`]. Do not put your own retry loop around a write that is not idempotent, such as an
+//! increment: each call is a new write.
+//!
 //! A request takes this way:
 //! - `operations/`: a method of [`Client`] makes the request, and turns the reply into a result and an
 //!   advance of the session;

@@ -6,6 +6,11 @@
 //!   (old_node.rs)       of each partition, with its   in the partitions of today
 //!                       whole log applied (elect.rs)
 //! ```
+//!
+//! The new history begins at epoch 1000, or after the last old epoch, so the fate of an old entry is
+//! `truncated`. Rolled-back operations stay in quarantine. One that fits no partition goes to
+//! `lost-operations.txt`. Old event logs and text traces need the tools of that commit, which
+//! `conformance/releases/build 03a69246` builds.
 
 mod elect;
 mod old_node;

@@ -1,4 +1,7 @@
 //! Keeps ZooKeeper's entries current.
+//!
+//! If ZooKeeper has lost an entry, a publisher with outdated knowledge may write an old leader there, until
+//! one that knows better replaces it. An entry stays while its partition has no leader.
 
 use crate::Said;
 use crate::elections::Leaders;

@@ -1,4 +1,5 @@
 //! Adds decimal numbers as Redis does on x86: as `long double`, printed with 17 decimal places.
+//! Unlike Redis, this module takes no hexadecimal numbers.
 
 use crate::failure::Failure;
 use rustc_apfloat::ieee::X87DoubleExtended as LongDouble;

@@ -9,6 +9,10 @@
 //! - **Its list of masters lacks a node that has become one.** So a node that has lost a partition answers `CLUSTERDOWN` once,
 //!   which makes libraries fetch the list. A new connection does not show how old its client's list is, so the node also tells
 //!   each client address once.
+//!
+//! A node that has restarted or was rebuilt counts as having lost every partition. redis-py 8 repeats a
+//! command after `CLUSTERDOWN`, but redis-py 5 may pass the error on. So may an asyncio client whose pool has
+//! more connections than it makes retries, because a node cannot tell those connections from other clients.
 
 use super::state::Connection;
 use crate::cursors::Position;

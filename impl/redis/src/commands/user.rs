@@ -1,5 +1,8 @@
 //! Who has sent a request, and how the replies of nodes reach [`katakv_policy::connection`], which decides what a user
 //! may see. Every command gets its [`User`], and reports each reply to [`Connection::observe`].
+//!
+//! If a connection's first command after a loss is a write, that write succeeds, because the server learns of
+//! the failover only from its reply. So do the writes in the same entry. The next command fails with `LOST`.
 
 use super::state::Connection;
 use crate::answer::Answer;

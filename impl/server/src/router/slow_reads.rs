@@ -6,6 +6,8 @@
 //!
 //! Therefore the slow reads of an address with a large backlog need a turn to go on. Slowness alone is no sign of
 //! overload: after a leader's pause all reads are slow, and a queue would only make them miss their deadlines.
+//!
+//! Writes, and requests on the Redis port, never need a turn.
 
 use katakv_client::client::Cluster;
 use katakv_core::{PARTITIONS, REPLICAS, RequestBody};

@@ -1,5 +1,8 @@
 //! Notices that reads of the tables crawl. A replica waits for each of its reads, so such a node serves hardly anybody,
 //! although its heartbeats still leave in between.
+//!
+//! A sick node gets few reads, so it may stop noticing that they are slow, and lead again. A read that hangs
+//! stops its worker, and to all others that looks like a dead node.
 
 use parking_lot::Mutex;
 use std::time::Duration;

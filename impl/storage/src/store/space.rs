@@ -1,4 +1,10 @@
 //! Estimates from a [`Sample`] of the tables: whether a rewrite would give enough space back, and how large each partition is.
+//!
+//! Removing a key only writes a tombstone. Ten seconds after a removal, the store estimates the space of the
+//! removed keys, which needs neither a scan nor a flush. Above the two larger thresholds below, it rewrites
+//! the tables at once. Above the smallest, it waits until the estimate has stopped growing. Less waste is
+//! left to ordinary compactions, unless the disk is nearly full. The rows that a rewrite keeps must fit into
+//! half of the free space.
 
 use super::Shared;
 use super::error::StoreError;

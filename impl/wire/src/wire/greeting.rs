@@ -5,6 +5,12 @@
 //!
 //! Each frame is tagged with the version that has introduced it: [`FIRST`], [`UPGRADES`] or [`BOOTSTRAPS`]. A tag says
 //! how to decode its frame, and nothing about the sender.
+//!
+//! A server that does not know the tag of a connection's first frame answers with a greeting, so that the
+//! caller learns the server's versions.
+//!
+//! A node whose directory uses version 12 to 14 writes 15 to its disk when it first exchanges greetings with
+//! a node of 0.9.0 or later, before it sends anything else. A peer of 0.9.0 then adopts that version.
 
 use super::frame::{self, FrameError};
 use katakv_policy::upgrade::{WireVersion, WireVersions};

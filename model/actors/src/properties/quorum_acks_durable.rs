@@ -34,6 +34,7 @@ fn why(cluster: &Cluster, state: &State) -> Option<String> {
             ));
         }
         // A retry may be acknowledged in a later epoch than that of its entry. The leader of an epoch in between never serves.
+        // The reason is that a leader serves only once its barrier is committed.
         let is_between = |leader: &MemNode| {
             state.history.idempotent_writes.retries > 0
                 && !leader.serving()

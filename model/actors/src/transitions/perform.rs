@@ -114,6 +114,7 @@ impl Cluster {
         } = action
         {
             // The read has gone to this replica, and so to no other.
+            // This is a bound of the model: the second client asks only one replica.
             next.drop_messages(|envelope| envelope.msg == *msg && envelope.to != *to);
         }
         if let Action::Deliver { msg, .. } = action

@@ -38,6 +38,7 @@ impl Cluster {
         let mut envelopes = Vec::from_iter(before.sorted().into_iter().cloned());
         if before.kind() == NetworkKind::Ordered {
             // The connections to the node break. The next ones cannot deliver what was on them.
+            // This bound is only that of `Ordered`: `Unordered` and `Duplicating` keep those messages.
             envelopes.retain(|envelope| envelope.to != node);
         }
         // Without questions, the rules admit everything, so the start of a message does not matter.

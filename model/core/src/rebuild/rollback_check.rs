@@ -110,6 +110,11 @@ impl RollbackCheck {
 ///
 /// A vote binds only in its epoch. An acknowledged entry may be committed, so no later epoch excuses its loss. Only an
 /// entry of a later epoch does: its leader had all that was committed.
+///
+/// The check has a limit. Suppose that the first leader's disk has gone back to empty, and its peers remember
+/// only its vote. If that replica stores a later epoch and restarts before it hears of the vote, it stays a
+/// voter. Nobody can tell this from a crash before its first sync. No voter with an entry votes for the
+/// replica, but a write for which it had counted its own copy can be lost.
 fn keeps<R: Rules + ?Sized>(rules: &R, claim: &PeerClaim, hard: &HardState, log: &EpochHistory) -> bool {
     let durable = claim.durable;
     let has_entries = log.epoch_at(durable.index) == Some(durable.epoch) || log.last().epoch > durable.epoch;

@@ -5,6 +5,28 @@ use std::fmt;
 
 /// A message between two replicas of a partition. A receiver in a later epoch ignores it. The sender learns
 /// of that epoch from its leader.
+///
+/// # Adding a message
+///
+/// 1. Add the variant here, with a field `epoch`. Add it to `epoch`, and to `Display`, because traces name a
+///    message by its text. Add it to `stored/message.rs` as the last variant, with its row in the table
+///    there.
+/// 2. Give the message a `class`. Properties recognise votes and acknowledgements by their class, and no test
+///    can tell whether it is right. Say in `is_stale` whether a later epoch ignores the message, and in
+///    `Rules::waits_for_sync` whether it vouches for the sender's disk.
+/// 3. In `validate.rs`, refuse the values that no correct peer sends. Handle the message from `step.rs`, and
+///    name each early return of the handler as a `Branch` in `coverage.rs`.
+/// 4. Write a golden script in `tests/scripts`, where `tests/golden/forged.rs` parses forged messages.
+///    Generate the message with random fields in `tests/walks/garbage.rs`.
+/// 5. Build the workspace. The compiler asks which action of the proof sends the message, for its names in
+///    the coverage report and in expressions, whether its size needs a check, and what the sender's disk must
+///    hold after sending it.
+/// 6. If a receiver relies on the message, say which fact it claims in
+///    `model/proof/src/refinement/claims.rs`. Add a witness and a mutant, and a scope if none sends the
+///    message.
+/// 7. Pin its bytes in `impl/driver/src/driver/tests/golden/peers.rs`. Send it only under a new wire version,
+///    because an older node closes the connection on a message that it cannot decode.
+/// 8. Add its row to the table of messages in `specs/protocol.md`, and run `.ci/regenerate`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Message {
     /// A candidate asks for a vote in `epoch` (Raft §5.2). It is held until the candidate's own vote is

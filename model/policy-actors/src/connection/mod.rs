@@ -9,6 +9,9 @@
 //! The partition is abstract: it is one log with a commit index. The main model checks that real replicas behave like that.
 //! The properties see only the application's history and that log, never what the port remembers.
 //!
+//! The model has one partition and one connection. It leaves out timeouts, scans, scripts, `KATAKV SESSION`,
+//! `KATAKV CONFIRM`, followers that are out of touch, and the limit of 512 keys on the minimum read position.
+//!
 //! [`traces`] selects paths of this model, which the conformance suite replays on the real Redis port.
 
 mod application;

@@ -1,6 +1,9 @@
 //! The minimum read position: the oldest state that a connection's next read may return, with any token.
 //!
 //! Only replies of nodes raise this position, so a bad token cannot.
+//!
+//! The users of a connection share this position. If one user has seen a newer state, another's read may need
+//! the leader, and fail without one, although a new connection could read from a follower.
 
 use katakv_core::session::Token;
 use katakv_core::{Bytes, EntryId, LostRange};

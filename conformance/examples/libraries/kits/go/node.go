@@ -4,6 +4,15 @@
 // An adapter implements [Node], connects the library's transport and storage to a [Host], and calls [Run].
 // The library runs in a testing/synctest bubble, so package time is a virtual clock. After each input from
 // the suite, the kit waits until all goroutines are blocked, and then answers with what they have produced.
+//
+// A goroutine that waits for a mutex is not idle for synctest. So if the holder of that mutex waits for the
+// suite, the node hangs, or reports "all goroutines are asleep". If the holder waits for the disk, use
+// [Host.Write]. If it waits for an RPC or sleeps, build with the overlay.
+//
+// Each incarnation has its own bubble, so keep no channels or timers in globals or pools. A crash cannot end
+// goroutines. Stop them in Node.Stop, or let them wait with [Await], or else memory grows.
+//
+// The kit seeds math/rand, but cannot seed math/rand/v2.
 package kit
 
 import (

@@ -6,6 +6,8 @@
 //! A decided stop sign ends an instance of the library. Starting the next one, and bringing the store to its
 //! members, is left to the application. Here each message names its sender's configuration, and a replica
 //! that is behind gets a [`Handover`].
+//!
+//! The adapter keeps what it has applied. So it hides that the decided index can go back in omnipaxos 0.2.3.
 
 mod disk;
 

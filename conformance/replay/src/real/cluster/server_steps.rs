@@ -136,6 +136,10 @@ impl RealCluster {
                 staging.put(partition, staging.begin(), &page.items)?;
             }
             ServerStep::PowerFailure { syncs_ago } => {
+                // Copies the node's files as a power failure would leave them, possibly in the middle of a
+                // sync, and starts a second node from the copy. That node must have everything that the model
+                // says is durable. Its store must also hold every entry that the first node is ready to drop
+                // from its log.
                 compare_recovered(&background.recover_copy(partition, syncs_ago)?, now, *compactable)?;
             }
         }

@@ -93,6 +93,8 @@ impl State {
         let mut steps = vec![Step::Init, Step::Rebuild, Step::Serve, Step::LoseDisk];
         steps.extend((self.id != ADDED).then_some(Step::Restore));
         // Without times of creation, only what is left of the present directory can show a copy, such as its stamp.
+        // A copy in place of a missing or harmed directory is then excused, and so is the loss of the stamp:
+        // what is left equals the earlier directory, so no node could notice.
         let has_times = self.files.birth_times != BirthTimes::Unknown;
         let may_be_copy = !self.is_whole && self.copy.is_some();
         for (file, is_empty) in self.files.files(DATA.as_ref()) {

@@ -1,6 +1,11 @@
 //! Scripts in Lua. A script is a function of what it sees of the keys, as every command is: see `keyspace`. So it may
 //! run several times, and what it changes is one conditional transaction.
 //!
+//! A script that runs again draws the same random numbers, but sees a later `TIME`. A key that is not in
+//! `KEYS` must be in the same partition, and may cost another run. If 32 rounds of reads find no one moment
+//! for a read-only script, a log entry confirms its reads. With the role `read`, the script goes on reading
+//! instead, and fails with `TRYAGAIN` at the request timeout.
+//!
 //! Lua runs in a child process, so a script or a bug of Lua can end only that. The folder `lua/` of the crate
 //! has its program.
 //!

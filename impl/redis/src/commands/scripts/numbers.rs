@@ -1,4 +1,5 @@
 //! How Redis 7.4 writes a number of Lua: with the fewest digits that give the same number again.
+//! For a few numbers, Redis finds other digits for the same value.
 
 /// Up to here, a whole number is written with all its digits.
 const WHOLE_MAX: f64 = (1_u64 << 62) as f64;

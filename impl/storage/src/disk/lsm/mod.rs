@@ -67,6 +67,8 @@ const TABLE_BYTES: u64 = 24 << 20;
 const FIRST_LEVEL_BYTES: u64 = NEW_TABLES as u64 * TABLE_BYTES;
 
 /// The manifest counts the runs of a level in one byte. This leaves room for writes that are under way.
+/// While compactions keep failing, each flush adds a run. With this many runs the store can flush no more,
+/// and the node exits.
 const RUNS_MAX: usize = 240;
 
 /// A compaction may drop all that was overwritten: a reader's [`Version`] keeps its own tables.

@@ -8,6 +8,10 @@
 //! - For any other, repeating the library's bug for some choice of short writes gives the manifest's checksum.
 //!
 //! File times prove nothing, because a fault of the disk changes none.
+//!
+//! An intact table with several short writes may lack a proof, if the node crashed at the end of the
+//! compaction, or if 0.7.0 or an earlier release wrote the table. The node is then reported as damaged, and
+//! needs a rebuild. It still starts, unless the table's inode has changed.
 
 use super::corrections::Correction;
 use super::error::ensure;

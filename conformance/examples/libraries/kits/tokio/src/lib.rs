@@ -4,6 +4,21 @@
 //! to [`sync`] or [`write()`], and calls [`run`]. Each incarnation has a single-threaded runtime with a
 //! paused clock. After each input from the suite, the kit waits until all tasks are idle, and then answers
 //! with what they have produced. A crash drops the runtime.
+//!
+//! # Repeatable results
+//!
+//! - The library's randomness must depend only on the `seed` of the start. `rand::rng` cannot be seeded. So
+//!   pass a seeded generator, or configure a range of one election timeout, as the adapter of openraft 0.9
+//!   does.
+//! - Sort a `HashSet` or `HashMap` before it is sent or stored. If the library's order of iteration decides
+//!   more than the order of calls to different peers, `[patch]` the library with a fixed hasher.
+//! - `spawn_blocking` is outside the kit's control.
+//!
+//! # Pitfalls
+//!
+//! - After a panic, `./adapter < finding.stdin` prints the whole trace.
+//! - The suite may deliver a request twice, unless the node offers `"links": "unordered"`.
+//! - If a library allows several leaders in a term, as openraft does, report term and id as one number.
 
 mod host;
 mod incarnation;

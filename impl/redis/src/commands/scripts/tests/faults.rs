@@ -1,4 +1,24 @@
-//! The faults that Redis and Valkey have mended in their Lua. `SECURITY.md` says which of them apply here.
+//! The faults that Redis and Valkey have mended in their Lua, each with what keeps it harmless here. The
+//! tests try those that a script could reach.
+//!
+//! - CVE-2025-46817: `unpack` overflows an integer. It applies here, but the sandbox refuses such a range.
+//! - Long strings whose hashes collide. It applies here, but the script ends with its second.
+//! - CVE-2025-49844: the collector frees the name of a chunk under the parser. Lua has it, but a script
+//!   cannot compile, and the name is a constant that stays alive.
+//! - CVE-2025-46819: the lexer overflows on a long bracket. Lua has it, but a script is far too short for it.
+//! - CVE-2014-5461: a call with `...` overruns the stack. The sources that we build have the fix.
+//! - CVE-2024-46981: finalizers run after their state is freed. A script has no finalizers, and cannot call
+//!   the collector.
+//! - CVE-2022-24735, CVE-2022-24736, CVE-2025-46818: globals and metatables reach another user's script. Each
+//!   run has its own globals, and cannot reach the metatables of basic types.
+//! - CVE-2015-4335: compiled code is loaded. The interpreter takes only text.
+//! - CVE-2021-32626: a deep answer overruns the stack. An answer has at most 32 levels.
+//! - CVE-2026-23631: a full sync frees a script that yields. No script yields, and replication does not touch
+//!   the interpreter.
+//! - CVE-2025-67733: an error with a line break forges an answer. Line breaks become spaces.
+//! - CVE-2024-31449 in `bit.tohex`, CVE-2022-24834 in `cjson`. These libraries are our own.
+//! - CVE-2015-8080, CVE-2018-11218, CVE-2018-11219, CVE-2020-14147 in `struct` and `cmsgpack`. A script has
+//!   neither.
 
 use super::libraries::answer;
 use super::*;
