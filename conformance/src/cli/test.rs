@@ -19,7 +19,7 @@ is its network, its clock and its disk. specs/your-code/your-node.md describes t
   exact       The program is one replica of our protocol, and must do what the model does. The
               first stage that fails ends the run.
   --promises  The program is all replicas of any protocol. Random walks with crashes and lost
-              messages look for a broken guarantee: see specs/your-code/promises.md.
+              messages look for a broken guarantee.
 
 The exit code is 0 if nothing was found, 1 after a finding, an undecided wait or an error, and 2 for wrong usage.
 

@@ -26,10 +26,7 @@ fn documents() -> Vec<(String, String)> {
         "specs/running",
         "specs/your-code",
         "conformance",
-        "conformance/simulation",
         "impl",
-        "impl/extras/convert",
-        "impl/storage",
         "model",
     ];
     let files = folders.iter().flat_map(|folder| of(root().join(folder)));

@@ -1,5 +1,5 @@
-//! A node's line. Beside the keys of `specs/your-code/your-node.md` it may say who leads, which timers run, and what
-//! the node offers.
+//! A node's line. Beside the keys of the exact mode, it may say who leads, which timers run, and what the
+//! node offers.
 
 use super::offers::{Offers, REPLICAS_MAX};
 use super::payload::Payload;

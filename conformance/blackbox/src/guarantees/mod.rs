@@ -1,5 +1,5 @@
 //! Tests any design by its guarantees: `katakv-conformance test --promises`, described in
-//! `specs/your-code/promises.md`.
+//! `specs/your-code/your-node.md`.
 //!
 //! The program runs once for each replica. The suite is their network, clock, disks and clients.
 //! Messages and records are opaque, so the checker knows only what clients are told, who says that it leads,

@@ -23,7 +23,7 @@ pub fn is_cluster_size(replicas: u8) -> bool {
 /// How many times as long as the shortest timer the longest one may be.
 const TIMER_RATIO_MAX: f64 = 1000.0;
 
-/// A node that declares nothing offers all that `specs/your-code/your-node.md` asks for.
+/// A node that declares nothing offers all that the exact mode asks for.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
@@ -232,7 +232,7 @@ impl Offers {
             .fold(1.0, f64::max)
     }
 
-    /// The values of each limit: of those of `specs/your-code/your-node.md`, and of the node's own.
+    /// The values of each limit: of those of the exact mode, and of the node's own.
     pub fn all_limits(&self) -> BTreeMap<String, Vec<Value>> {
         let standard = json!({
             "window": [4, 1, 2],

@@ -11,7 +11,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-/// A line on the node's stdin under `test --promises`. See promises.md.
+/// A line on the node's stdin under `test --promises`. See your-node.md.
 #[derive(Deserialize, JsonSchema)]
 pub struct PromisesInput {
     /// The answer repeats it.
@@ -52,7 +52,7 @@ enum Event {
     Disconnected { peer: u8 },
 }
 
-/// A line on the node's stdout under `test --promises`. See promises.md.
+/// A line on the node's stdout under `test --promises`. See your-node.md.
 #[derive(JsonSchema)]
 pub struct PromisesAnswer {
     /// The `seq` of the input.

@@ -86,7 +86,7 @@ pub fn shrink(
     if shrinker.is_over() {
         shrinker.nodes.budget.progress.clear();
         note(
-            "Shrinking has stopped early, so a shorter path may exist. Its limits are in specs/your-code/promises.md.",
+            "Shrinking has stopped early, so a shorter path may exist. A larger --steps or --seconds may help.",
         );
     }
     shrinker.renumber_writes();

@@ -114,7 +114,7 @@ pub fn ask_for_offers(nodes: &mut Nodes, replaced: &Map<String, Value>) -> Resul
         let why = printable(&why);
         Violation::new(
             Kind::InvalidOffer,
-            format!("cannot replace an offer: {why}. See specs/your-code/promises.md"),
+            format!("cannot replace an offer: {why}. See specs/your-code/your-node.md"),
         )
     })?;
     nodes.forget();

@@ -1,4 +1,4 @@
-// etcd's Raft library, unchanged, behind the lines of specs/your-code/promises.md.
+// etcd's Raft library, unchanged, behind the lines of specs/your-code/your-node.md.
 //
 // Each Ready that must be synced is one record. Its messages leave after that sync, and the library gives out no further Ready
 // until then.

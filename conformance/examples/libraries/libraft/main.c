@@ -1,4 +1,4 @@
-/* libraft, the Raft of dqlite, unchanged, behind the lines of specs/your-code/promises.md.
+/* libraft, the Raft of dqlite, unchanged, behind the lines of specs/your-code/your-node.md.
  *
  * Each call of the library to its disk is one record, and the sync of that record runs the call's callback.
  * The calls for term and vote have none: they block in the library's own backend. So outputs wait for those

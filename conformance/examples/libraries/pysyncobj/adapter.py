@@ -1,4 +1,4 @@
-"""PySyncObj, unchanged, behind the lines of specs/your-code/promises.md.
+"""PySyncObj, unchanged, behind the lines of specs/your-code/your-node.md.
 
 The adapter replaces the library's clock, transport and files. The library takes its files to be durable at once. So
 the outputs of a step wait until their changes are synced, and a crash takes nothing that the library relies on.

@@ -10,7 +10,7 @@ from contextlib import contextmanager
 
 from katakv_checks.faulty_cluster import Link
 
-#: The frame `Hello::Peer { cluster, from, to }` of specs/wire.md, for a cluster id of one byte.
+#: The frame `Hello::Peer { cluster, from, to }`, for a cluster id of one byte. See specs/formats.md.
 PEER_HELLO = re.compile(rb"\x05\0\0\0\x0c\0.(.)(.)", re.DOTALL)
 #: Each is the id of a sender, and that of a receiver.
 Pairs = set[tuple[int, int]]

@@ -2,7 +2,8 @@
 //!
 //! The cluster is the simulation's: the code of `katakv serve` on each node, a router with its Redis port, and real
 //! clients. But no seed decides what happens. All clocks stand still, frames and syncs wait, and each step of the trace
-//! releases one of them. `specs/conformance.md` lists how a server may differ from the model.
+//! releases one of them. The comments in `messages` and `requests` say how a server may differ from the
+//! model.
 //!
 //! | file | what it does |
 //! |---|---|

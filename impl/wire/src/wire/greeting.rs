@@ -27,7 +27,8 @@ pub const UPGRADES: WireVersion = WireVersion(13);
 /// The tag of a node's introduction, and of the names of its starts.
 pub const BOOTSTRAPS: WireVersion = WireVersion(15);
 
-/// What this program speaks. A new message, entry or file format gets a new version: see `specs/running/upgrades.md`.
+/// What this program speaks. A new message, entry or file format gets a new version: see
+/// `CONTRIBUTING.md#compatibility`.
 pub const SPOKEN: WireVersions = WireVersions::only(BOOTSTRAPS);
 
 /// How long a greeting may be, or a hello.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 /// How a replica treats a request that it cannot answer at once. The times are in milliseconds.
 ///
-/// On the wire this is one `u32`, whose highest bits tell the variant: see `specs/wire.md`.
+/// On the wire this is one `u32`, whose highest bits tell the variant: see `specs/formats.md`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "u32", into = "u32")]
 pub enum Wait {

@@ -121,7 +121,7 @@ fn lacked_claim(state: &State, node: NodeId, hard: HardState, log: &MemLog) -> O
             && log.last().epoch <= durable.epoch
             && !state.replica(node).past().replaced.contains(&durable);
         // Where members change, a replica is promoted without some who know of a later campaign from before
-        // its rebuild. That campaign elects nobody (`specs/rebuild.md`), nor does that of a removed node.
+        // its rebuild. That campaign elects nobody (`specs/membership.md`), nor does that of a removed node.
         let is_void = || {
             state.has_joining_nodes()
                 && (state.replica(node).is_promoted_anew() || !is_member(state, peer.node().id()))

@@ -127,7 +127,7 @@ fn may_get_forgotten_claim(state: &State, node: NodeId, peer: NodeId) -> bool {
 
 /// Whether a disk may go back by so many records.
 /// - Not if it loses an entry of an epoch in which the replica has campaigned, and no other voter knows that entry to be on that
-///   disk (`specs/fault-model.md`).
+///   disk (`specs/durability.md#undetectable-damage`).
 ///   That is a limit of the rollback check: such a loss looks exactly like a crash before the sync.
 /// - A rebuild's first record stays: without it the disk is an empty one.
 /// - A node is added only to a cluster that has begun.

@@ -19,7 +19,7 @@ use std::sync::Arc;
 #[command(after_help = "\
 The server has two sets of rules beside the protocol: what a replica with a fault may serve and who leads in \
 its place, and what a Redis connection may see. Each has a small Stateright actor model of its own. \
-specs/serving.md has their bounds, and says what they leave out.
+specs/model.md says what they check, and what they leave out.
 
 Examples:
   katakv-model serving                                     search every state of both models

@@ -91,7 +91,8 @@ fn a_violation_beyond_the_assumptions_names_the_assumption() {
     }
 }
 
-/// The first assumption of `specs/fault-model.md`. In each path, one peer alone knows of the leader's last synced entry.
+/// The assumption of `specs/durability.md` that no disk goes back. In each path, one peer alone knows of the
+/// leader's last synced entry.
 #[test]
 fn a_leaders_disk_may_go_back_only_if_a_peer_will_tell_it() {
     let saved = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../specs/traces/saved");

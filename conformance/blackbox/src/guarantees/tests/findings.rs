@@ -250,7 +250,7 @@ fn a_search_that_keeps_going_reports_each_finding_once() {
 
 #[test]
 fn the_path_of_the_manual_is_replayed_however_an_editor_saves_it() {
-    let page = crate::tests::read("specs/your-code/promises.md");
+    let page = crate::tests::read("specs/your-code/your-node.md");
     let (_, rest) = page.split_once("```json\n").unwrap();
     let marked = format!("\u{feff}{}", rest.split_once("```").unwrap().0);
     let dir = tempfile::tempdir().unwrap();

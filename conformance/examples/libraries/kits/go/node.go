@@ -1,5 +1,6 @@
 // Package kit runs a library with goroutines, timers and blocking calls under
-// `katakv-conformance test --promises`. The manual is specs/your-code/async.md.
+// `katakv-conformance test --promises`. The manual is
+// specs/your-code/your-node.md#async-and-threaded-libraries.
 //
 // An adapter implements [Node], connects the library's transport and storage to a [Host], and calls [Run].
 // The library runs in a testing/synctest bubble, so package time is a virtual clock. After each input from

@@ -1,4 +1,4 @@
-//! The crate `omnipaxos`, unchanged, behind the lines of `specs/your-code/promises.md`.
+//! The crate `omnipaxos`, unchanged, behind the lines of `specs/your-code/your-node.md`.
 //!
 //! The library's writes block. So each record is an image of its storage, and outputs wait for the newest
 //! one.

@@ -1,4 +1,4 @@
-//! TiKV's crate `raft`, unchanged, behind the lines of `specs/your-code/promises.md`.
+//! TiKV's crate `raft`, unchanged, behind the lines of `specs/your-code/your-node.md`.
 //!
 //! Each `Ready` that must be synced is one record. The library goes on before that sync, as it does in TiKV.
 

@@ -1,4 +1,5 @@
-//! Runs a tokio library under `katakv-conformance test --promises`. The manual is `specs/your-code/async.md`.
+//! Runs a tokio library under `katakv-conformance test --promises`. The manual is
+//! `specs/your-code/your-node.md#async-and-threaded-libraries`.
 //!
 //! An adapter implements [`Node`], connects the library's transport to [`call`] or [`send`] and its storage
 //! to [`sync`] or [`write()`], and calls [`run`]. Each incarnation has a single-threaded runtime with a
