@@ -22,7 +22,7 @@ macro_rules! branches {
             /// Every branch, in the order of the enum.
             pub const ALL: &[Branch] = &[$(Branch::$branch),*];
 
-            /// Its name.
+            /// The name of the branch.
             pub fn name(self) -> &'static str {
                 match self {
                     $(Branch::$branch => stringify!($branch),)*

@@ -11,8 +11,8 @@
 //! ```
 //!
 //! `applied <= commit <= last` and `applied <= durable <= last`. `commit` may be beyond `durable`: a follower
-//! can learn that a quorum has an entry before its own disk has it. An entry is applied when it is below
-//! both. By the same rule, a snapshot is installed once its record is synced.
+//! can learn that a quorum has an entry before its own disk has it. An entry is applied once both have
+//! reached it. By the same rule, a snapshot is installed once its record is synced.
 
 use crate::moves::members::Moves;
 use crate::rebuild::RebuildState;
@@ -36,7 +36,7 @@ pub struct Node<L, S> {
     pub(crate) commit: Index,
     pub(crate) sync_queue: SyncQueue,
     pub(crate) role: Role,
-    /// A leader's snapshot that is not durable yet. The log begins after it already.
+    /// A leader's snapshot that is not durable yet. The log already begins after the snapshot's last entry.
     pub(crate) staged: Option<Snapshot>,
     /// Present from a restart until the replica knows what it had promised its peers.
     #[serde(rename = "recall")]
@@ -51,7 +51,7 @@ pub struct Node<L, S> {
 }
 
 impl<L, S> Node<L, S> {
-    /// Its id.
+    /// The replica's id.
     pub fn id(&self) -> NodeId {
         self.config.id
     }
@@ -61,52 +61,53 @@ impl<L, S> Node<L, S> {
         &self.config
     }
 
-    /// Its epoch and vote as of the last step; not necessarily durable.
+    /// The replica's epoch and vote after the last step. They may not be synced yet.
     pub fn hard(&self) -> HardState {
         self.hard
     }
 
-    /// Its epoch.
+    /// The replica's current epoch.
     pub fn epoch(&self) -> Epoch {
         self.hard.epoch
     }
 
-    /// Whether it is a voter or a learner.
+    /// Whether the replica is a voter or a learner.
     pub fn membership(&self) -> Membership {
         self.hard.membership
     }
 
-    /// Its role.
+    /// The replica's role in its epoch.
     pub fn role(&self) -> &Role {
         &self.role
     }
 
-    /// Its log.
+    /// The replica's log.
     pub fn log(&self) -> &L {
         &self.log
     }
 
-    /// Its store.
+    /// The replica's store.
     pub fn store(&self) -> &S {
         &self.store
     }
 
-    /// For the owner of a store that has [halted](crate::Store::has_halted), and may be able to go on.
+    /// The replica's store, mutably. The owner of a [halted](crate::Store::has_halted) store uses this to end
+    /// the halt.
     pub fn store_mut(&mut self) -> &mut S {
         &mut self.store
     }
 
-    /// How far it knows the log to be committed.
+    /// The commit index: how far the replica knows the log to be committed.
     pub fn commit(&self) -> Index {
         self.commit
     }
 
-    /// How far the log is durable here.
+    /// The index up to which this replica has synced its log.
     pub fn durable(&self) -> Index {
         self.sync_queue.durable()
     }
 
-    /// How many records are on their way to the disk.
+    /// How many records wait to be synced.
     pub fn records_in_flight(&self) -> u32 {
         self.sync_queue.records_in_flight()
     }
@@ -126,7 +127,7 @@ impl<L, S> Node<L, S> {
         self.staged.as_ref()
     }
 
-    /// The leader of its epoch, as far as it knows.
+    /// The leader of the current epoch, if the replica knows it.
     pub fn leader(&self) -> Option<NodeId> {
         match &self.role {
             Role::Follower { leader } => *leader,
@@ -135,7 +136,7 @@ impl<L, S> Node<L, S> {
         }
     }
 
-    /// What it keeps as a leader, if it leads.
+    /// The leader's state, if this replica leads.
     pub(crate) fn leadership(&self) -> Option<&Leadership> {
         match &self.role {
             Role::Leader(leadership) => Some(leadership),
@@ -154,12 +155,12 @@ impl<L, S> Node<L, S> {
         self.leadership()?.progress.get(&peer)
     }
 
-    /// Whether it leads the current epoch.
+    /// Whether this replica leads the current epoch.
     pub(crate) fn leads(&self) -> bool {
         self.leadership().is_some()
     }
 
-    /// Whether it leads and accepts writes: its barrier is committed.
+    /// Whether this replica serves clients: it leads, and its barrier is committed.
     pub fn serving(&self) -> bool {
         self.leadership()
             .is_some_and(|leadership| leadership.barrier <= self.commit)
@@ -228,8 +229,8 @@ impl<L: Log, S: Store> Node<L, S> {
         self.log.epoch_at(id.index) == Some(id.epoch)
     }
 
-    /// The same replica with its log in memory, and with `store`. A staged snapshot becomes what `inline`
-    /// makes of it. It serves to compare a production node with the model's.
+    /// A copy of the replica with its log in memory, and with `store`. `inline` converts the data of a staged
+    /// snapshot. This is used to compare a production node with the model's.
     pub fn to_mem(
         &self,
         store: MemStore,
@@ -248,9 +249,11 @@ impl<L: Log, S: Store> Node<L, S> {
         self.with_data(log, store, staged)
     }
 
-    /// What must hold between any two steps.
+    /// Asserts the invariants that hold between any two steps.
     pub(crate) fn assert_watermarks(&self) {
-        let (applied, durable, last) = (self.applied().index, self.durable(), self.log.last());
+        let applied = self.applied().index;
+        let durable = self.durable();
+        let last = self.log.last();
         assert!(
             applied <= self.commit && self.commit <= last.index,
             "applied <= commit <= last"

@@ -1,5 +1,5 @@
-//! Client requests: writes, linearizable reads and questions about a write's level at the leader, session
-//! reads, stale reads and questions about a write's fate anywhere.
+//! Client requests. Only the leader handles writes, linearizable reads and questions about a write's level.
+//! Any replica handles session reads, stale reads and questions about a write's fate.
 
 use crate::reads::fate::fate;
 use crate::reads::level_status::level_status;
@@ -12,10 +12,11 @@ use crate::{
 };
 
 impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
-    /// A batch of requests. Its writes become one record and one append to each follower.
+    /// Handles a batch of requests. The batch's writes become one record, and one append to each follower.
     pub(crate) fn requests(&mut self, requests: Vec<Request>) {
         let after = self.node.log.last().index;
-        let (mut entries, mut retries) = (Vec::new(), false);
+        let mut entries = Vec::new();
+        let mut retries = false;
         for Request { id, body } in requests {
             // The client table of a halted store is outdated, so its leader could execute a retried write twice.
             // A follower still sends clients to its leader.
@@ -96,7 +97,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         }
     }
 
-    /// Whether this replica leads and its barrier is committed; otherwise the refusal.
+    /// Checks that this replica leads, and that its barrier is committed.
     pub(crate) fn check_serving(&self) -> Result<(), Refusal> {
         match self.node.leadership() {
             None => Err(Refusal::NotLeader {
@@ -109,13 +110,15 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         }
     }
 
-    /// Why a write at `level` cannot be accepted now, after `accepted` others of its batch.
+    /// The reason to refuse a write at `level` now, if there is one. `accepted` writes of its batch precede
+    /// it.
     pub(crate) fn refusal(&self, level: AckLevel, accepted: usize) -> Option<Refusal> {
         let refusal = self.check_serving().err();
         refusal.or_else(|| self.overload(level, accepted))
     }
 
-    /// Why a serving leader does not accept one more write at `level`, after `accepted` others of its batch.
+    /// The reason why a serving leader refuses one more write at `level`, if there is one. `accepted` writes
+    /// of the same batch precede it.
     pub(crate) fn overload(&self, level: AckLevel, accepted: usize) -> Option<Refusal> {
         if let Role::Leader(Leadership {
             transfer: Some(transfer),
@@ -129,8 +132,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         // An entry is applied once it is committed and durable here. So a leader whose own disk has stalled
         // is bounded, too.
         let unapplied = self.node.log.last().index.plus(accepted).0 - self.node.applied().index.0;
-        // A write at level `all` goes on waiting when it is committed, for as long as a follower is away;
-        // that must not keep out the others.
+        // A committed write at level `all` keeps waiting for as long as a follower is down. Such writes count
+        // only against new writes at level `all`, so that they do not block the other levels.
         let unanswered = match (level, &self.node.role) {
             (AckLevel::All, Role::Leader(leadership)) => leadership.pending.len() as u64,
             _ => 0,
@@ -146,7 +149,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         None
     }
 
-    /// Makes a write the entry after `before` others of its batch, or refuses it.
+    /// Returns the entry for a write, or refuses the write. `before` entries of the same batch precede it.
     fn accept(
         &mut self,
         request: RequestId,

@@ -1,10 +1,10 @@
-//! What a replica is in its epoch, and what a leader keeps.
+//! The roles of a replica, and the state of a leader.
 
 use crate::{AckLevel, Expiry, Index, NodeId, Outcome, Reads, RequestId, Transfer, Unapplied};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 
-/// What a replica is in its epoch.
+/// A replica's role in its epoch.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Role {
     /// The replica follows a leader, or waits to hear of one.
@@ -27,7 +27,7 @@ pub enum Role {
     },
 }
 
-/// What a leader keeps.
+/// The state that only a leader has.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Leadership {
     /// The index of the leader's first entry. The leader serves clients once this entry is committed.
@@ -46,22 +46,22 @@ pub struct Leadership {
     pub expiry: Expiry,
 }
 
-/// What a leader knows of one follower, and the appends that it has in flight there.
+/// What a leader knows of one follower's log, and the appends in flight to that follower.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Progress {
     /// The follower's log is durable and equal to the leader's up to here.
     pub matched: Index,
     /// The next entry to send.
     pub next: Index,
-    /// Whether the leader still searches the place where the logs agree. It then sends one append at a time
-    /// until one succeeds. Otherwise it pipelines.
+    /// Whether the leader is still searching for the index at which the logs agree. While it probes, the
+    /// leader sends one append at a time. Once an append succeeds, it pipelines them.
     pub probing: bool,
     /// The last index of each append in flight, oldest first.
     pub in_flight: VecDeque<Index>,
     /// The highest commit index that the follower was sent. Only kept with `Limits::push_commit`.
     pub commit_sent: Index,
-    /// How many heartbeats were sent since the follower last answered. Only kept with
-    /// `Limits::quorum_heartbeats`, and only up to it.
+    /// How many heartbeats were sent since the follower last answered. The count stops at
+    /// `Limits::quorum_heartbeats`.
     pub missed_heartbeats: u32,
     /// The last round of linearizable reads that the follower has confirmed. Only kept while reads wait.
     pub confirmed_round: u64,
@@ -79,9 +79,9 @@ pub struct Progress {
 pub struct PendingWrite {
     /// The request to answer.
     pub request: RequestId,
-    /// Its entry.
+    /// The index of the write's entry.
     pub index: Index,
-    /// The level that it waits for.
+    /// The level that the write waits for.
     pub level: AckLevel,
     /// What the write did. For a blind write this is known at once, and for a conditional write when the
     /// entry is applied.

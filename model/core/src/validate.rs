@@ -1,5 +1,5 @@
-//! Which messages no well-behaved peer sends. The caller asks before each step, so that bytes from outside
-//! cannot reach an assertion.
+//! Detects messages that no well-behaved peer sends. The caller validates each message before the step, so
+//! that untrusted bytes cannot trigger an assertion.
 
 use crate::{Entry, EntryId, Epoch, EpochHistory, Index, Log, Message, Node, NodeId, Payload, Role, Store};
 use std::fmt;
@@ -14,7 +14,7 @@ pub enum Violation {
     EpochOutOfRange(Epoch),
     /// No log grows to this index.
     IndexOutOfRange(Index),
-    /// Entries do not follow each other, or are of a later epoch than their leader.
+    /// The entries are not consecutive, or are of a later epoch than their leader.
     NotConsecutive(EntryId),
     /// The epoch has another leader.
     SecondLeader(Epoch),
@@ -51,7 +51,7 @@ impl fmt::Display for Violation {
 }
 
 impl<L: Log, S: Store> Node<L, S> {
-    /// Whether a well-behaved peer can have sent `message`. Late messages are valid: `step` ignores them.
+    /// Checks that a well-behaved peer can have sent `message`. Late messages are valid: `step` ignores them.
     pub fn validate(&self, from: NodeId, message: &Message) -> Result<(), Violation> {
         if !self.listens_to(from) {
             return Err(Violation::NotAPeer);
@@ -185,7 +185,7 @@ impl<L: Log, S: Store> Node<L, S> {
         }
     }
 
-    /// An epoch has one leader.
+    /// Checks that this replica knows no other leader of `epoch` than `from`.
     fn validate_leader(&self, from: NodeId, epoch: Epoch) -> Result<(), Violation> {
         let has_another = self.leader().is_some_and(|leader| leader != from);
         if epoch == self.epoch() && has_another {
@@ -204,7 +204,7 @@ fn in_range(index: Index) -> Result<(), Violation> {
     }
 }
 
-/// Each id follows the one before it. Returns the last.
+/// Checks that `ids` follow `prev` without a gap, and that their epochs never decrease. Returns the last id.
 fn consecutive(prev: EntryId, ids: impl Iterator<Item = EntryId>) -> Result<EntryId, Violation> {
     let mut last = prev;
     for id in ids {

@@ -1,4 +1,4 @@
-//! What must be synced before it counts, and how a replica comes back from its disk.
+//! Durable state, and how a replica recovers from its disk.
 //!
 //! - `recover.rs`, `recover_error.rs`: from the synced records to a replica that restarts
 //! - `salvage.rs`: which log to keep if the replicas are stopped for good

@@ -1,4 +1,4 @@
-//! Restarting from the disk. The model and production fold the same records by the same code.
+//! Recovery from the disk after a restart. The model and the server replay records with this same code.
 
 use crate::durability::checkpoint::Beginning;
 use crate::durability::quarantine::{missing_in, quarantine, truncated_after};
@@ -25,7 +25,7 @@ pub struct Recovery<L> {
 }
 
 impl<L: Log> Recovery<L> {
-    /// Begins with an empty log; `quarantine` as in [`Limits`](crate::Limits).
+    /// Begins a recovery. `log` must be empty, and `quarantine` is as in [`Limits`](crate::Limits).
     pub fn new(log: L, quarantine: bool) -> Recovery<L> {
         Recovery {
             hard: HardState::default(),
@@ -53,7 +53,7 @@ impl<L: Log> Recovery<L> {
         self.staged.as_mut().map(|snapshot| &mut snapshot.state)
     }
 
-    /// Takes the next durable record.
+    /// Replays the next durable record.
     pub fn push(&mut self, record: Record) -> Result<(), RecoverError> {
         // This record makes the replica an empty learner. No earlier record matters then, purged or not.
         if let (Some(hard), Some(Base::Installed(snapshot))) = (record.hard, &record.base)
@@ -91,7 +91,7 @@ impl<L: Log> Recovery<L> {
             return Err(RecoverError::Gap { last, after });
         }
         if tail.after < last.index {
-            self.give_up(truncated_after(&self.log, tail.after));
+            self.quarantine_truncated(truncated_after(&self.log, tail.after));
             self.log.truncate_after(tail.after);
         }
         for entry in tail.entries.iter() {
@@ -111,7 +111,8 @@ impl<L: Log> Recovery<L> {
     /// Replays a compaction. At that time the store's own disk had the dropped entries and the quarantine, so
     /// recovery need not keep either.
     fn compact(&mut self, epoch_history: EpochHistory) -> Result<(), RecoverError> {
-        let (last, compacted) = (self.log.last(), epoch_history.last());
+        let last = self.log.last();
+        let compacted = epoch_history.last();
         if !epoch_history.is_valid() || self.log.epoch_at(compacted.index) != Some(compacted.epoch) {
             return Err(RecoverError::BrokenBase { last, compacted });
         }
@@ -122,33 +123,35 @@ impl<L: Log> Recovery<L> {
     }
 
     fn install(&mut self, snapshot: Snapshot) -> Result<(), RecoverError> {
-        let (last, compacted) = (self.log.last(), snapshot.last());
+        let last = self.log.last();
+        let compacted = snapshot.last();
         if !snapshot.epoch_history.is_valid() || compacted.index <= self.log.compacted().index {
             return Err(RecoverError::BrokenBase { last, compacted });
         }
         if compacted.epoch > self.hard.epoch {
             return Err(RecoverError::EpochOrder(self.hard));
         }
-        self.give_up(missing_in(&snapshot.epoch_history, &self.log));
+        self.quarantine_truncated(missing_in(&snapshot.epoch_history, &self.log));
         self.log.rebase(snapshot.epoch_history.clone());
         self.staged = Some(snapshot);
         Ok(())
     }
 
-    fn give_up(&mut self, truncated: Vec<Entry>) {
+    fn quarantine_truncated(&mut self, truncated: Vec<Entry>) {
         if self.keeps_quarantine {
             let entries = truncated.into_iter().map(|entry| (entry.id, entry.payload));
             self.quarantined.extend(entries);
         }
     }
 
-    /// Whether a store that has applied the entries up to `applied` belongs to these records. It may lack
-    /// entries that the log has dropped, if a record holds a snapshot of them.
+    /// Checks that a store that has applied the entries up to `applied` belongs to these records. The store
+    /// may lack entries that the log has dropped, if a record holds a snapshot of them.
     pub fn agrees_with(&self, applied: EntryId) -> Result<(), RecoverError> {
         if self.beginning != Beginning::Complete {
             return Err(RecoverError::NoCheckpoint);
         }
-        let (compacted, last) = (self.log.compacted(), self.log.last());
+        let compacted = self.log.compacted();
+        let last = self.log.last();
         if applied.index < compacted.index {
             // The store is behind the beginning of the log. Only a staged snapshot can fill that gap.
             return match &self.staged {
@@ -201,7 +204,7 @@ impl<L: Log> Recovery<L> {
         if let Some(data) = self.snapshot_to_install(store.applied()) {
             store.install(self.log.compacted(), data);
         }
-        // The store may have lost its quarantine again, too.
+        // The crash may have lost the store's copy of the quarantine, so restore it from the records.
         let quarantined = self.quarantined.into_iter();
         quarantine(&mut store, quarantined.map(|(id, payload)| Entry { id, payload }));
         // A promotion that the store has applied is valid, even if the crash has lost the record of the new
@@ -243,8 +246,8 @@ impl<L: Log> Recovery<L> {
         Ok(node)
     }
 
-    /// Applies the whole log to `store`, as if all of it were committed. Only for a partition that never runs again: its
-    /// data goes on in a new cluster.
+    /// Applies the whole log to `store`, as if all of it were committed. Use this only for a partition that
+    /// never runs again, and whose data moves to a new cluster.
     pub fn apply_all<S: Store>(self, store: S) -> Result<S, RecoverError> {
         let members = [0, 1, 2].map(NodeId);
         let mut effects = Vec::new();
@@ -259,7 +262,7 @@ impl<L: Log> Recovery<L> {
     }
 }
 
-/// Folds all of `records` at once; see [`Recovery`].
+/// Recovers a replica from all of its `records` at once; see [`Recovery`].
 pub fn recover<L: Log, S: Store>(
     config: Config,
     records: impl IntoIterator<Item = Record>,

@@ -1,4 +1,4 @@
-//! Why a replica does not restart from its disk.
+//! The errors that keep a replica from restarting from its disk.
 
 use crate::{EntryId, HardState, Index};
 use std::fmt;
@@ -11,21 +11,21 @@ pub enum RecoverError {
     Gap {
         /// Where the log ended.
         last: EntryId,
-        /// After which index the record continues.
+        /// The index after which the record continues.
         after: Index,
     },
     /// A record goes back to an earlier epoch, or holds entries of a later one.
     EpochOrder(HardState),
     /// The store has applied an entry that the log does not have.
     StoreAhead {
-        /// What the store has applied.
+        /// The last entry that the store has applied.
         applied: EntryId,
         /// Where the log ends.
         last: EntryId,
     },
     /// The log has dropped entries that the store has not applied, and no snapshot has their data.
     StoreBehind {
-        /// What the store has applied.
+        /// The last entry that the store has applied.
         applied: EntryId,
         /// Where the log begins.
         compacted: EntryId,
@@ -34,14 +34,14 @@ pub enum RecoverError {
     BrokenBase {
         /// Where the log ended.
         last: EntryId,
-        /// Where it was to begin.
+        /// The entry after which the record lets the log begin.
         compacted: EntryId,
     },
     /// The first records are purged, and no checkpoint replaces them.
     NoCheckpoint,
     /// A checkpoint contradicts the records before it.
     OtherCheckpoint {
-        /// An entry near which it does.
+        /// An entry near the contradiction.
         at: EntryId,
     },
 }

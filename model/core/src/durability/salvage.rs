@@ -1,4 +1,5 @@
-//! Which log to keep if the replicas of a partition are stopped for good, and what it may lack.
+//! Chooses the log to keep when the replicas of a partition are stopped for good, and says which writes that
+//! log may lack.
 //!
 //! The log to keep is the one that would win an election among these replicas: the log whose last entry is of
 //! the latest epoch, and of those the longest. Length alone says nothing, because a deposed leader may have
@@ -11,21 +12,21 @@ use crate::moves::members::Moves;
 use crate::vocabulary::members::QUORUM;
 use crate::{AckLevel, EntryId, HardState, Index, Log, Members, NodeId};
 
-/// What is on the disk of a stopped replica.
+/// A summary of the disk of a stopped replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Survivor {
-    /// Whose disk it is.
+    /// The node that owns the disk.
     pub node: NodeId,
     /// Whether the replica is a voter. A learner has lost a disk or has not caught up, so it may lack any
     /// write.
     pub is_voter: bool,
     /// Whether a rebuild has set the disk aside. Its log is as good as any, but may lack every later write.
     pub is_set_aside: bool,
-    /// The last entry of its log.
+    /// The last entry of the replica's log.
     pub last: EntryId,
-    /// The members by its log, if they have ever changed.
+    /// The members according to the replica's log, if they have ever changed.
     pub members: Option<Members>,
-    /// The latest committed members of which its node has heard, with the index of their entry.
+    /// The latest committed members that the replica's node has heard of, with the index of their entry.
     pub heard: Option<(Index, Members)>,
 }
 
@@ -34,7 +35,8 @@ pub struct Survivor {
 pub struct Salvage {
     /// The node that has the log.
     pub node: NodeId,
-    /// The place of the log among the survivors. A node may have several disks, of which all but one are set aside.
+    /// The position of the chosen disk in the list of survivors. A node may have several disks, of which all
+    /// but one are set aside.
     pub place: usize,
     /// The log has every write that was acknowledged at this level, or at a higher one. `None` if any write
     /// may be missing.
@@ -42,9 +44,10 @@ pub struct Salvage {
 }
 
 impl Survivor {
-    /// The replica of `node`, by its synced records.
+    /// Summarizes the replica of `node` from its synced records.
     pub fn of(node: NodeId, hard: HardState, log: &impl Log) -> Survivor {
-        let (mut moves, last) = (Moves::default(), log.last());
+        let mut moves = Moves::default();
+        let last = log.last();
         moves.read(log);
         Survivor {
             node,
@@ -72,7 +75,7 @@ pub fn salvage(survivors: &[Survivor]) -> Option<Salvage> {
     let is_voter = |node: NodeId| voters.clone().any(|voter| voter.node == node);
     let later = heard.filter(|(at, _)| *at > winner.last.index);
     let (is_majority, stays) = match later.map(|(_, members)| members).or(winner.members) {
-        // A move may have been finished or undone since.
+        // A move that is in progress in `members` may have been finished or undone since.
         Some(members) => (
             members.quorum(is_voter),
             members.replicas.contains(&winner.node) && members.finished().contains(winner.node),

@@ -1,4 +1,4 @@
-//! The result of an election, for those who take no part in it.
+//! Election results, for the processes that take no part in elections.
 //!
 //! The replicas elect their leader among themselves. Clients, routers, and a registry if there is one (etcd,
 //! ZooKeeper) learn the result, and nobody waits for them. A result may arrive late, twice, out of order, or
@@ -16,8 +16,8 @@
 //! ```
 //!
 //! A directory decides nothing. A replica that does not lead says so and names the leader that it knows. This
-//! answer corrects the directory, whatever was published. It needs no epoch: if it is wrong, the next answer
-//! corrects it. So a directory may forget everything at any moment.
+//! answer corrects the directory, whatever was published. The answer needs no epoch: if it is wrong, the next
+//! answer corrects it. So a directory may forget everything at any moment.
 
 use crate::{Epoch, Log, Node, NodeId, Store};
 use serde::{Deserialize, Serialize};
@@ -27,11 +27,11 @@ use serde::{Deserialize, Serialize};
 pub struct Elected {
     /// The epoch.
     pub epoch: Epoch,
-    /// Its leader.
+    /// The leader of that epoch.
     pub leader: NodeId,
 }
 
-/// What an outsider knows of one partition's elections.
+/// What a client or router knows of one partition's elections.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Directory {
     latest: Option<Elected>,
@@ -39,8 +39,8 @@ pub struct Directory {
 }
 
 impl Directory {
-    /// Takes a published result. Returns whether its epoch is later than the latest one; otherwise it is
-    /// ignored (Burrows 2006, *The Chubby lock service*, §2.4, sequencers).
+    /// Records a published result, if its epoch is later than that of the latest result. Returns whether it
+    /// was recorded (Burrows 2006, *The Chubby lock service*, §2.4, sequencers).
     pub fn hear(&mut self, result: Elected) -> bool {
         let is_later = self.latest.is_none_or(|latest| result.epoch > latest.epoch);
         if is_later {
@@ -50,7 +50,8 @@ impl Directory {
         is_later
     }
 
-    /// Takes the leader that a replica has named in its answer, or `None` if it knows none (Raft §8).
+    /// Records the leader that a replica has named in its answer, or `None` if the replica knows none (Raft
+    /// §8).
     pub fn correct(&mut self, leader: Option<NodeId>) {
         self.leader = leader;
     }

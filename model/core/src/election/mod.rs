@@ -1,4 +1,4 @@
-//! Who leads.
+//! Leader election and leadership transfer.
 //!
 //! - `pre_vote.rs`: a replica asks whether it would be elected, before it campaigns
 //! - `campaign.rs`: votes, the new leader's first entry, and stepping down

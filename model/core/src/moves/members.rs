@@ -1,4 +1,4 @@
-//! Who the members of a replica's group are.
+//! The members of a replica's group.
 //!
 //! The members are those of the last [`Group`] in the replica's log. Before there is such an entry, they are
 //! the *initial members*, which the replica's [`Config`](crate::Config) names.
@@ -7,13 +7,12 @@ use crate::{Entry, EpochHistory, Group, Index, Log, Members, Node, NodeId, Paylo
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// What a replica keeps about moves. A replica that has just started has nothing here that its log does not say, except
-/// its start id.
+/// A replica's state for moves. At startup all of it comes from the log, except the start id.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Moves {
     /// See [`Node::allow_moves`].
     pub(crate) start_id: Option<u64>,
-    /// The groups in its log, oldest first. The first may be from a dropped entry.
+    /// The groups in the replica's log, oldest first. The first may be from a compacted entry.
     groups: Vec<Arc<Group>>,
     /// The group that has removed this replica, until the record of the removal is synced and the data is
     /// deleted.
@@ -22,9 +21,10 @@ pub(crate) struct Moves {
 }
 
 impl Moves {
-    /// Takes the groups from a whole log.
+    /// Reads the groups from the whole log.
     pub(crate) fn read(&mut self, log: &impl Log) {
-        let (compacted, last) = (log.compacted().index, log.last().index);
+        let compacted = log.compacted().index;
+        let last = log.last().index;
         self.rebased(&log.epoch_history(compacted));
         if last > compacted {
             let entries = (compacted.next().0..=last.0).filter_map(|index| log.entry(Index(index)));
@@ -32,12 +32,13 @@ impl Moves {
         }
     }
 
-    /// The whole log is replaced by one that begins after `base`.
+    /// Notes that the whole log was replaced by one that begins after `base`.
     pub(crate) fn rebased(&mut self, base: &EpochHistory) {
         self.groups = Vec::from_iter(base.group().cloned());
     }
 
-    /// What followed `after` in the log is replaced by `entries`. A group that is truncated is no longer in force.
+    /// Notes that `entries` have replaced everything after `after` in the log. A truncated group is no longer
+    /// in force.
     pub(crate) fn appended<'a>(&mut self, after: Index, entries: impl Iterator<Item = &'a Entry>) {
         self.groups.retain(|group| group.at <= after);
         self.groups
@@ -47,7 +48,7 @@ impl Moves {
             }));
     }
 
-    /// The entries up to `to` are dropped.
+    /// Notes that the entries up to `to` were compacted. The last group among them is kept.
     pub(crate) fn compacted(&mut self, to: Index) {
         let dropped = self.groups.partition_point(|group| group.at <= to);
         self.groups.drain(..dropped.saturating_sub(1));
@@ -60,22 +61,23 @@ impl Moves {
 }
 
 impl<L, S> Node<L, S> {
-    /// The last group in its log. `None` if the members have never been changed, as far as it knows.
+    /// The last group in the replica's log. `None` if the replica knows of no change of the members.
     pub fn group(&self) -> Option<&Group> {
         self.moves.groups.last().map(|group| &**group)
     }
 
-    /// The last group that it knows to be committed.
+    /// The last group that the replica knows to be committed.
     pub fn committed_group(&self) -> Option<&Group> {
         self.moves.group_at(self.commit).map(|group| &**group)
     }
 
-    /// The members, by its log. A learner may be wrong about them: its log need not have come so far.
+    /// The members, according to the replica's log. A learner may be wrong about them, because its log may
+    /// not have the latest group yet.
     pub fn members(&self) -> Members {
         self.members_by(self.group())
     }
 
-    /// The members, by the part of its log that it knows to be committed.
+    /// The members, according to the part of the log that the replica knows to be committed.
     pub fn committed_members(&self) -> Members {
         self.members_by(self.committed_group())
     }
@@ -85,13 +87,13 @@ impl<L, S> Node<L, S> {
         group.map_or_else(|| Members::new([self.id(), first, second]), |group| group.members)
     }
 
-    /// The members other than itself.
+    /// The members other than this replica.
     pub fn peers(&self) -> impl Iterator<Item = NodeId> + Clone + use<L, S> {
         let own = self.id();
         self.members().all().filter(move |member| *member != own)
     }
 
-    /// The number that it got from [`Node::allow_moves`].
+    /// The start id that the replica got from [`Node::allow_moves`].
     pub fn start_id(&self) -> Option<u64> {
         self.moves.start_id
     }
@@ -130,7 +132,8 @@ impl<L: Log, S> Node<L, S> {
         }
     }
 
-    /// The epoch history up to `to`, with the group that is in force there: all that is left if those entries are dropped.
+    /// The epoch history up to `to`, with the group that is in force there. This is all that remains of those
+    /// entries after a compaction.
     pub(crate) fn base_at(&self, to: Index) -> EpochHistory {
         let group = self.moves.group_at(to).cloned();
         self.log.epoch_history(to).with_group(group)

@@ -1,4 +1,5 @@
-//! How one replica of a partition is replaced by another, while it serves (Raft §6). `specs/membership.md` says why it is safe.
+//! How one replica of a partition is replaced by another, while the partition serves (Raft §6).
+//! `specs/membership.md` says why it is safe.
 //!
 //! ```text
 //!   n0 n1 n2  -->  n0 n1 n2, n3 catches up  -->  n0 n1 n2 with n0 n1 n3  -->  n0 n1 n3
@@ -8,7 +9,7 @@
 //!
 //! Each arrow is an entry.
 //!
-//! - `members.rs`: who the members are, by a replica's log
+//! - `members.rs`: the members, according to a replica's log
 //! - `stages.rs`: when a leader appends the next of these entries
 //! - `removal.rs`: a replica that is no member any more finds out, and removes its data
 

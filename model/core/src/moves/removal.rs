@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// The beginning of a log that has lost all of its entries: a snapshot of nothing.
-fn nothing(group: Option<Group>) -> Base {
+fn empty_base(group: Option<Group>) -> Base {
     Base::Installed(Snapshot {
         epoch_history: EpochHistory::default().with_group(group.map(Into::into)),
         state: SnapshotData::Inline(Box::default()),
@@ -43,7 +43,7 @@ impl<L: Log, S: Store> Node<L, S> {
         !self.membership().is_voter() && self.log.last() == EntryId::ZERO
     }
 
-    /// The last entry that it knows to be committed.
+    /// The last entry that the replica knows to be committed.
     pub(crate) fn committed(&self) -> EntryId {
         let epoch = self.log.epoch_at(self.commit).expect("it is in the log");
         EntryId::new(epoch, self.commit)
@@ -56,20 +56,21 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     pub(crate) fn join(&mut self, start_id: u64) {
         self.node.allow_moves(start_id);
         self.begin_rebuild(EntryId::ZERO);
-        self.persist_base(nothing(None));
+        self.persist_base(empty_base(None));
     }
 
     /// Sends `member` a pre-vote, which `member` answers with `Dismissed` if this replica was removed. A
     /// pre-vote promises nothing, so a replica may send it while it still checks for a disk rollback.
     pub(crate) fn ask_if_removed(&mut self, member: NodeId) {
         if self.node.listens_to(member) && !self.node.is_empty_learner() {
-            let (epoch, last) = (self.node.epoch(), self.node.log.last());
+            let epoch = self.node.epoch();
+            let last = self.node.log.last();
             self.send(member, Message::PreVote { epoch, last });
         }
     }
 
-    /// Answers a message whose sender this replica knows to be removed. Returns whether the message is
-    /// dealt with, so that the caller must not process it.
+    /// Answers a message whose sender this replica knows to be removed. Returns `true` if the caller must not
+    /// process the message any further.
     pub(crate) fn answers_outsider(&mut self, from: NodeId, message: &Message) -> bool {
         let members = self.node.members();
         let knows = self.node.membership().is_voter()
@@ -80,7 +81,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         if members.contains(from) || !knows {
             return false;
         }
-        let (epoch, at) = (self.node.epoch(), self.node.committed());
+        let epoch = self.node.epoch();
+        let at = self.node.committed();
         match *message {
             // A sender with a longer log may be a member of a group that this replica has not heard of yet.
             Message::PreVote { last, .. } | Message::RequestVote { last, .. } if last <= at => {
@@ -100,7 +102,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             && self.node.is_empty_learner()
             && matches!(message, Message::Append { .. })
         {
-            let (epoch, last) = (self.node.epoch(), EntryId::ZERO);
+            let epoch = self.node.epoch();
+            let last = EntryId::ZERO;
             self.send(from, Message::PreVote { epoch, last });
         }
     }
@@ -117,7 +120,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             members,
             note: Bytes::default(),
         };
-        self.persist_base(nothing(Some(group.clone())));
+        self.persist_base(empty_base(Some(group.clone())));
         self.node.moves.emptying = Some(group.into());
     }
 

@@ -26,7 +26,7 @@ pub enum MembershipChange {
         /// The node that takes its place.
         to: NodeId,
     },
-    /// Go back to the old group, if the move is not finished by then.
+    /// Go back to the old group, unless the move has already finished.
     Undo,
     /// Replace [`Group::note`].
     Note(Bytes),
@@ -59,7 +59,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         }
     }
 
-    /// Appends the next stage of a move, if it is time for that. It is called at the end of each step that has not changed the log.
+    /// Appends the next stage of a move, if the joining replica is ready and the leader may change the
+    /// members. Each step that has not changed the log calls this at its end.
     pub(crate) fn continue_move(&mut self) {
         let members = self.node.group().map(|group| group.members);
         if let Some((members, Some(moving))) = members.map(|members| (members, members.moving))
@@ -71,7 +72,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     }
 
     fn may_change_members(&self) -> bool {
-        let (group, commit) = (self.node.group_index(), self.node.commit);
+        let group = self.node.group_index();
+        let commit = self.node.commit;
         self.node.allows_moves()
             && self.node.leadership().is_some_and(|leadership| {
                 leadership.transfer.is_none()

@@ -8,22 +8,23 @@ use crate::{EntryId, Log};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// The fate of an entry. The first two are final: no replica will ever say otherwise.
+/// The fate of an entry. `Committed` and `Truncated` are final: no replica will ever say otherwise.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Fate {
     /// The entry is in the committed log, and in the log of every later leader.
     Committed,
     /// The committed log has an entry of another epoch at that index. This entry will never be committed.
     Truncated,
-    /// Not decided yet, or not known to this replica. Ask another one, or later.
+    /// The fate is not decided yet, or this replica does not know it. Ask another replica, or ask later.
     Unknown,
 }
 
 /// The fate of the entry `at`, at a replica with `log` that has applied `applied`. Only applied entries
-/// decide it: a later leader may truncate the others, and bring `at` back (Raft figure 8).
+/// decide the fate, because a later leader may truncate the others, and bring `at` back (Raft figure 8).
 pub fn fate(log: &impl Log, applied: EntryId, at: EntryId) -> Fate {
     if applied.index < at.index {
-        // Nothing is applied there yet. After an entry of a later epoch, no entry of this epoch will be.
+        // The replica has not applied that index yet. But once it has applied an entry of a later epoch, no
+        // entry of the epoch of `at` can follow.
         return if applied.epoch > at.epoch {
             Fate::Truncated
         } else {

@@ -1,10 +1,10 @@
-//! Session reads of several keys of one partition. All values are of one state, which the reply names.
+//! Session reads of several keys of one partition. All values are read from one state, which the reply names.
 
 use crate::limits::{READ_BYTES_MAX, READ_KEYS_MAX};
 use crate::{Bytes, EntryId, Reply, Store, Versioned, bounded_list};
 use serde::{Deserialize, Deserializer, Serialize};
 
-/// What such a read finds under a key that exists.
+/// The result for one existing key, in a read of several keys.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Found {
     /// The key's value.
@@ -16,7 +16,7 @@ pub struct Found {
 }
 
 impl Reply {
-    /// The answer to a read of `keys` in `store`, whose state is that of `at`.
+    /// The answer to a read of `keys` from `store`, which has applied the log up to `at`.
     pub(crate) fn values(store: &impl Store, keys: &[Bytes], at: EntryId) -> Reply {
         let mut found = Vec::with_capacity(keys.len());
         let mut bytes = 0;

@@ -1,8 +1,8 @@
 //! Whether an acknowledged write has reached a higher level since.
 //!
 //! A client that was content with level `leader` may need more later, and ask over any connection. Only the
-//! leader knows which disks have an entry. The answer is a pure function of its state, so it keeps nothing
-//! for the client.
+//! leader knows which disks have an entry. The answer is a pure function of the leader's state, so the leader
+//! keeps nothing for the client.
 //!
 //! The question names an entry by epoch and index. After a failover, another entry may be at this index, and
 //! its copies are not copies of the write. Then the answer is LOST. A deposed leader may answer as well: what

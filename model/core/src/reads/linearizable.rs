@@ -20,7 +20,7 @@ use crate::{
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 
-/// A leader's linearizable reads, and the rounds that confirm it.
+/// A leader's linearizable reads, and the rounds that confirm its leadership.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Reads {
     /// The last round that has begun; 0 before the first.
@@ -38,12 +38,13 @@ pub struct WaitingRead {
     pub key: Bytes,
     /// The commit index when the read arrived.
     pub index: Index,
-    /// The round that has to confirm it.
+    /// The round that must confirm the leader before the read is answered.
     pub round: u64,
 }
 
 impl<L, S> Node<L, S> {
-    /// The last round that a quorum has confirmed, if reads wait. The leader confirms its own at once.
+    /// The last round that a quorum has confirmed, if reads wait. The leader counts as having confirmed every
+    /// round that it has begun.
     fn confirmed_round(&self) -> Option<u64> {
         let reads = &self.leadership()?.reads;
         let of = |member| {
@@ -55,12 +56,14 @@ impl<L, S> Node<L, S> {
 }
 
 impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
-    /// A linearizable read arrives. The reads of one batch share a round, which [`Step::begin_round`] begins.
+    /// Queues a linearizable read, or refuses it. The reads of one batch share a round, which
+    /// [`Step::begin_round`] begins.
     pub(crate) fn linearizable_read(&mut self, request: RequestId, key: Bytes) {
         if let Err(refusal) = self.check_serving() {
             return self.reply(request, refusal);
         }
-        let (rules, index) = (self.rules, self.node.commit);
+        let rules = self.rules;
+        let index = self.node.commit;
         let waiting_max = self.node.config.limits.reads_waiting_max;
         let reads = &mut self.leadership().reads;
         if rules.limit_reached(Counter::Reads, reads.waiting.len() as u64, waiting_max.into()) {
@@ -93,10 +96,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         let epoch = self.node.epoch();
         let confirmed = self.node.confirmed_round();
         let reads = &self.leadership().reads;
-        let (round, read_waits) = (
-            reads.round,
-            reads.waiting.back().map(|read| read.round) > confirmed,
-        );
+        let round = reads.round;
+        let read_waits = reads.waiting.back().map(|read| read.round) > confirmed;
         if read_waits || !self.has_quorum_with(|progress| progress.missed_heartbeats <= 1) {
             for peer in self.node.peers() {
                 self.send(peer, Message::Confirm { epoch, round });

@@ -1,4 +1,4 @@
-//! How a replica answers questions.
+//! Reads, and questions about earlier writes.
 //!
 //! - `fate.rs`: whether a write is committed or truncated
 //! - `session.rs`: reads that include what their session has seen, at any replica

@@ -2,28 +2,30 @@
 //!
 //! A page is read like a single key, by the same rule for sessions. All of it is from one state, which the
 //! answer names. The replica keeps nothing between two pages, so the next page is from a newer state if
-//! entries were applied since. The session's token has its position, so no later page is older.
+//! entries were applied since. The session's token records the position of each page, so no later page comes
+//! from an older state.
 
 use crate::limits::SCAN_BYTES_MAX;
 use crate::{Bytes, Versioned};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// Which keys, and how many at most.
+/// The request for one page of a scan: which keys it includes, and how large it may be.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Scan {
     /// The common prefix.
     pub prefix: Bytes,
     /// The last key of the page before. Keys are in the order of their bytes.
     pub after: Option<Bytes>,
-    /// At most so many keys.
+    /// The maximum number of keys in the page.
     pub keys_max: u32,
-    /// At most so many bytes of keys and values, but at least one key if there is one.
+    /// The maximum size of the page's keys and values, in bytes. A page still has at least one key, if there
+    /// is one.
     pub bytes_max: u32,
 }
 
 impl Scan {
-    /// The `bytes_max` of a scan that asks for stale data. A node of 0.9.0 takes it for an ordinary limit.
+    /// The `bytes_max` of a scan that asks for stale data. A node of 0.9.0 treats it as an ordinary limit.
     pub const STALE_BYTES_MAX: u32 = SCAN_BYTES_MAX.strict_sub(1);
 
     /// Whether the scan includes `key`.
@@ -37,12 +39,13 @@ impl Scan {
 pub struct ScanPage {
     /// Keys in order, with their values and versions.
     pub items: Vec<(Bytes, Versioned)>,
-    /// Whether that state had further keys.
+    /// Whether the state that was read has further keys for this scan.
     pub more: bool,
 }
 
 impl ScanPage {
-    /// The page of `scan`. `found` has the keys that it includes, in order, and is read as far as needed.
+    /// Builds the page of `scan`. `found` yields the keys that the scan includes, in order, and is read only
+    /// as far as needed.
     pub fn of(scan: &Scan, found: impl IntoIterator<Item = (Bytes, Versioned)>) -> ScanPage {
         let mut page = ScanPage::default();
         let mut bytes = 0;
@@ -58,7 +61,7 @@ impl ScanPage {
         page
     }
 
-    /// How many bytes of keys and values it has.
+    /// How many bytes of keys and values the page has.
     pub fn bytes(&self) -> usize {
         self.items
             .iter()

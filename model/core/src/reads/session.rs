@@ -18,7 +18,8 @@ pub enum SessionRead {
     Lost(LostRange),
 }
 
-/// Decides about a session that has seen `seen`, at a replica with `log` that has applied `applied`.
+/// Decides how a replica answers a session that has seen `seen`. The replica has `log`, and has applied it up
+/// to `applied`.
 pub fn session_read(log: &impl Log, applied: EntryId, seen: EntryId) -> SessionRead {
     match fate(log, applied, seen) {
         Fate::Committed => SessionRead::Answer,
@@ -28,7 +29,7 @@ pub fn session_read(log: &impl Log, applied: EntryId, seen: EntryId) -> SessionR
     }
 }
 
-/// The entries that are lost together with the truncated entry `seen`: those of its epoch, up to its place.
+/// The entries that are lost together with the truncated entry `seen`: those of its epoch, up to its index.
 pub(crate) fn lost_range(log: &impl Log, seen: EntryId) -> LostRange {
     let first = log.last_of_epoch(seen.epoch).map_or(Index(1), Index::next);
     LostRange {

@@ -1,9 +1,9 @@
 //! Stale reads: any replica answers with what it has applied, however old that is.
 //!
-//! They work without a leader and without a session. The answer is a consistent prefix (Terry 2013,
-//! *Replicated Data Consistency Explained Through Baseball*): the state after some committed entry, which it
-//! names. It also reports how many entries of the replica's log are not in that state, and which leader the
-//! replica hears. A replica that hears no leader may lack any number of further entries.
+//! Stale reads need neither a leader nor a session. The answer is a consistent prefix (Terry 2013,
+//! *Replicated Data Consistency Explained Through Baseball*): the state after some committed entry, which the
+//! answer names. The answer also reports how many entries of the replica's log are not in that state, and
+//! which leader the replica hears. A replica that hears no leader may lack any number of further entries.
 
 use crate::{Bytes, Log, Node, Refusal, Reply, Store};
 

@@ -1,4 +1,4 @@
-//! The forms that Raft's answers take, because a replica may lose its disk.
+//! Forms of Raft's votes and acknowledgements that stay safe when a replica loses its disk.
 //!
 //! A learner answers appends with messages of its own, so that no leader counts its copy. A vote names the log
 //! that it is for, so that a candidate which was rebuilt since it asked does not count the vote.
@@ -7,7 +7,8 @@ use crate::step::Step;
 use crate::{Branch, EntryId, Epoch, Index, Legacy, Log, Membership, Message, NodeId, Rules, Store};
 
 impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
-    /// The vote for a candidate whose log ends at `last`. It names that entry once all peers understand this.
+    /// The vote for a candidate whose log ends at `last`. The vote names that entry, once all peers
+    /// understand `VoteFor`.
     pub(crate) fn vote_for(&self, last: EntryId) -> Message {
         let epoch = self.node.epoch();
         if self.node.rebuild.names_votes && !self.rules.has_legacy(Legacy::SendsUnnamedVotes) {

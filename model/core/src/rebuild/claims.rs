@@ -1,7 +1,8 @@
 //! A *claim* is what a message says about its sender's disk: that it has a vote, or a log up to some entry.
 //!
-//! Each replica records its peers' claims, and reports them when a peer restarts (`rollback_check.rs`). `step.rs`
-//! shows this file each message that arrives or leaves, so the handlers of Raft need not know of claims.
+//! Each replica records its peers' claims, and reports them when a peer restarts (`rollback_check.rs`).
+//! `step.rs` passes each incoming and outgoing message to this module, so the handlers of Raft need not know
+//! of claims.
 
 use crate::step::Step;
 use crate::{EntryId, Index, Legacy, Log, Message, Node, NodeId, PeerClaim, Rules, Store};
@@ -19,8 +20,9 @@ impl<L: Log, S> Node<L, S> {
         self.claims.get(&peer).copied().unwrap_or_default()
     }
 
-    /// What this replica answers if `peer` asks now. A leader adds the copies that it counts, committed or not. Only a later
-    /// leader could have replaced those, and then the epoch of the question would have deposed this one.
+    /// The claim that this replica reports if `peer` begins a rollback check now. A leader adds the entries
+    /// that it counts as copies on `peer`, committed or not. Only a later leader could have replaced those
+    /// entries, and then the epoch of the peer's question would have deposed this leader.
     pub fn answer_to(&self, peer: NodeId) -> PeerClaim {
         let mut claim = self.claim_of(peer);
         if let Some(durable) = self.counted_copy(peer) {
@@ -59,8 +61,9 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         }
     }
 
-    /// The highest index up to `durable` whose entry no later leader can replace, if `peer` has it, too. That is so if the
-    /// entry is committed, or if it is of this epoch and the two replicas are a quorum (Raft §5.4.2).
+    /// The highest index up to `durable` that no later leader can replace, given that `peer` has the entry,
+    /// too. An entry is irreplaceable if it is committed, or if it is of this epoch and the two replicas are
+    /// a quorum (Raft §5.4.2).
     fn irreplaceable(&self, peer: NodeId, durable: Index) -> Index {
         let node = &*self.node;
         let is_of_this_epoch = node.log.epoch_at(durable) == Some(node.epoch());
@@ -75,7 +78,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         }
     }
 
-    /// A leader has committed more entries, so more of what its followers have acknowledged is irreplaceable.
+    /// Updates the followers' claims after the leader's commit index has advanced, because more of the
+    /// entries that they have acknowledged are now irreplaceable.
     pub(crate) fn record_committed_copies(&mut self) {
         for peer in self.node.peers() {
             if let Some(matched) = self.node.counted_copy(peer) {

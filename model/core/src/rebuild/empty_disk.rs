@@ -1,25 +1,26 @@
-//! A replica whose disk is empty, and whose node has not said that the directory is a bootstrap member. The
-//! disk may be a lost one.
+//! The start of a replica whose disk is empty, and whose node has not said that the directory is a bootstrap
+//! member. Such a replica is *new*. Its disk may replace a lost one.
 //!
-//! After a committed bootstrap the node knows, and tells the replica before any message arrives
-//! (`startup.rs`). In a cluster that an older program has bootstrapped, the replica has to ask. Peers that
-//! have restarted do not remember its claims
-//! (`rollback_check.rs`), but they have their logs.
+//! After a committed bootstrap, the node knows whether it is a member, and tells the replica before any
+//! message arrives (`startup.rs`). In a cluster that an older program has bootstrapped, the replica has to
+//! ask. Peers that have restarted do not remember its claims (`rollback_check.rs`), but they have their logs.
 //!
-//! - A new replica takes only questions and answers while it waits, and afterwards nothing else from a peer that has not
-//!   answered. So its disk stays empty, and after a crash it is new again.
-//! - **Any sign that the partition has begun makes it a learner**: a peer's entry, a peer's group, or the word of its node.
-//! - Without such a sign, the replica has acknowledged nothing that counts. It may have voted, but in no later epoch than its
-//!   peers are in, because a candidate syncs its epoch before it asks. So it enters the latest of these, with its vote spent.
-//! - To go on without an answer is wrong if two disks are lost. So the replica gets no election timeouts unless its node
-//!   allows that (`Bootstrap::lets_new_replicas_go_on` in `katakv_policy`).
+//! - While a new replica waits, it accepts only the messages of the rollback check. Afterwards, the same
+//!   holds for each peer that has not answered. So its disk stays empty, and after a crash it is new again.
+//! - **Any sign that the partition has begun makes it a learner**: a peer has an entry or a group, or the
+//!   replica's node says so.
+//! - Without such a sign, the replica has acknowledged nothing that counts. It may have voted, but in no
+//!   later epoch than its peers are in, because a candidate syncs its epoch before it asks. So it enters the
+//!   latest of their epochs, and records a vote for itself so that it cannot grant another.
+//! - Going on without a peer's answer is unsafe if two disks are lost. So the replica gets no election
+//!   timeouts unless its node allows that (`Bootstrap::lets_new_replicas_go_on` in `katakv_policy`).
 
 use crate::rebuild::rollback_check::Phase;
 use crate::step::Step;
 use crate::{EntryId, Epoch, Legacy, Log, Message, Node, NodeId, Rules, Store};
 
 impl<L, S> Node<L, S> {
-    /// Whether its disk is empty, and a peer has yet to say that the cluster has not begun.
+    /// Whether the replica's disk is empty, and some peer has yet to confirm that the cluster has not begun.
     pub fn is_new(&self) -> bool {
         match self.rollback_check_phase() {
             Phase::Waits { is_new, .. } | Phase::GoesOn { is_new } => is_new,
@@ -29,9 +30,9 @@ impl<L, S> Node<L, S> {
 }
 
 impl<L: Log, S> Node<L, S> {
-    /// The next rebuild id if the caller has given no random number. It is made of the later of two log ends.
-    /// With three fixed peers, the promotion makes every log longer, so no later rebuild gets the same id.
-    /// With moves, ids could repeat.
+    /// The next rebuild id, if the caller has given no random number. The id is derived from the later of
+    /// this log's last entry and `last_of_peer`. With three fixed members, the promotion makes every log
+    /// longer, so no later rebuild gets the same id. With moves, ids could repeat.
     pub(in crate::rebuild) fn id_by_logs(&self, last_of_peer: EntryId) -> u64 {
         let last = last_of_peer.max(self.log.last());
         let of_log = (last.epoch.0 << 40).wrapping_add(last.index.0);
@@ -40,7 +41,7 @@ impl<L: Log, S> Node<L, S> {
 }
 
 impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
-    /// Whether a message of `from` is for [`Step::receive_as_new`].
+    /// Whether this replica handles the messages of `from` as a new replica, with [`Step::receive_as_new`].
     pub(crate) fn is_new_to(&self, from: NodeId) -> bool {
         let is_new_to_it = match self.node.rollback_check_phase() {
             Phase::Waits { is_new, .. } => is_new,
@@ -78,14 +79,14 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         self.end_rollback_check();
     }
 
-    /// The node knows that its cluster had begun without this disk.
+    /// Makes a new replica a learner, because its node knows that the cluster had begun without this disk.
     pub(crate) fn on_begun(&mut self) {
         if self.node.is_new() && !self.rules.has_legacy(Legacy::TrustsEmptyDisk) {
             self.has_forgotten(EntryId::ZERO);
         }
     }
 
-    /// A new replica that waits no longer enters the latest epoch that a peer has reported.
+    /// Once a new replica stops waiting, enters the latest epoch that a peer has reported.
     pub(crate) fn begin_if_new(&mut self) {
         let begins = match self.node.rollback_check_phase() {
             Phase::Waits { missing: 0, is_new } | Phase::GoesOn { is_new } => {

@@ -1,9 +1,9 @@
-//! Whether a replica may count. `specs/membership.md` has the argument.
+//! Decides whether a replica's votes and copies count. `specs/membership.md` explains why the rules are safe.
 //!
 //! **A replica votes, campaigns, acknowledges and confirms only if it has forgotten nothing since its last
 //! *rebuild*.** Whatever may have made the replica forget begins a rebuild; a restart alone does not. The
-//! replica then becomes a learner, under a *rebuild id* that never comes again. It counts once an entry with
-//! that id is committed.
+//! replica then becomes a learner, under a *rebuild id* that is never reused. The replica counts again once
+//! an entry with that id is committed.
 //!
 //! ```text
 //!                        the members say that it lacks nothing
@@ -44,14 +44,15 @@ use serde::{Deserialize, Serialize};
 /// What the caller has told a replica since it started, for rebuilds and for its first elections.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct RebuildState {
-    /// The id of its next rebuild. The ids of one start count up from a random number.
+    /// The id of the replica's next rebuild. The ids of one start count up from a random number.
     pub(crate) next_id: Option<u64>,
-    /// Whether its peers understand a vote that names a log.
+    /// Whether the replica's peers understand `VoteFor`, the vote that names the candidate's last entry.
     pub(crate) names_votes: bool,
-    /// Whether its data directory is a bootstrap member, so that an empty disk is no sign of a lost one.
+    /// Whether the replica's data directory is a bootstrap member, so that an empty disk is no sign of a lost
+    /// one.
     #[serde(rename = "is_founder")]
     pub(crate) is_bootstrap_member: bool,
-    /// The earliest epoch in which it campaigns.
+    /// The earliest epoch in which the replica campaigns.
     pub(crate) first_epoch: Epoch,
 }
 
@@ -83,15 +84,16 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         self.arm(Timer::Election);
     }
 
-    /// Makes the replica a learner, under a new rebuild id. The log stays: leaders wrote its entries, and a
-    /// learner may begin with any such log. `last_of_peer` is the latest entry that a peer has named.
+    /// Makes the replica a learner, under a new rebuild id. The replica keeps its log: leaders wrote those
+    /// entries, and a learner may begin with any such log. `last_of_peer` is the latest entry that a peer has
+    /// named.
     pub(crate) fn begin_rebuild(&mut self, last_of_peer: EntryId) {
         self.follow(None);
         // Held votes and acknowledgements are claims from before the rebuild.
         self.node.sync_queue.forget_held();
         let unused = self.node.rebuild.next_id;
         let id = self.rules.rebuild_id(unused, self.node.id_by_logs(last_of_peer));
-        // 0 stands for no rebuild.
+        // Skip the id 0, which stands for no rebuild.
         self.node.rebuild.next_id = unused.map(|id| id.max(1).wrapping_add(1));
         self.node.hard.membership = Membership::Learner {
             rebuild_id: id.max(1),

@@ -1,8 +1,9 @@
 //! How a learner becomes a voter. It joins as a new server would (thesis, §4.2.1).
 //!
-//! A learner takes entries and snapshots, and reports how far it is. Its messages carry its *rebuild id*.
-//! Once its leader hears of it, the leader appends a promotion: an entry `E` that names this id. **The learner becomes a
-//! voter when `E` is committed in its log.** What it promises from then on is held until `E` is on its disk.
+//! A learner accepts entries and snapshots, and reports its progress. Its messages carry its *rebuild id*.
+//! When the leader first sees this id, it appends a promotion: an entry `E` that names the id. **The learner
+//! becomes a voter when `E` is committed in its log.** Its votes and acknowledgements from then on are held
+//! until `E` is on its disk.
 
 use crate::step::Step;
 use crate::{Branch, EntryId, HardState, Index, Log, Membership, NodeId, Payload, Record, Rules, Store};
@@ -30,8 +31,9 @@ pub(crate) fn promotion(log: &impl Log, rebuild_id: u64, after: Index) -> Option
 }
 
 impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
-    /// The leader has committed up to `commit`. If that includes its promotion, a learner becomes a voter, unless it
-    /// has restarted and still asks: it may have been a voter before.
+    /// Raises the commit index to `commit`, which the leader has reported. A learner becomes a voter if this
+    /// commits its promotion. A learner that is still in its rollback check does not, because it may have
+    /// been a voter before it restarted.
     pub(crate) fn commit_to(&mut self, commit: Index) {
         let known = self.node.commit;
         self.node.commit = known.max(commit);
@@ -42,13 +44,15 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         {
             self.rules.reached(Branch::LearnerPromoted);
             self.node.hard.membership = Membership::Rebuilt { rebuild_id };
-            // It may have voted in this epoch before it was rebuilt. Now it cannot vote in it again.
+            // The replica may have voted in this epoch before it was rebuilt. Record a vote, so that it
+            // cannot vote again in this epoch.
             self.node.hard.vote = self.node.hard.vote.or(self.node.leader());
             self.persist_hard();
         }
     }
 
-    /// A learner has the leader's log up to `reached`. This may be late: it may be a voter by now.
+    /// Handles a learner's report that it has the leader's log up to `reached`. The message may be late, so
+    /// the sender may be a voter by now.
     pub(crate) fn on_learner_appended(&mut self, from: NodeId, rebuild_id: u64, reached: Index) {
         if self.node.progress_of(from).is_none() {
             return self.rules.reached(Branch::LearnerAcknowledgementLate);
@@ -59,7 +63,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         self.replicate_to_all();
     }
 
-    /// A learner lacks the entry before an append.
+    /// Handles a learner's rejection: the learner lacks the entry before an append.
     pub(crate) fn on_learner_rejected(&mut self, from: NodeId, rebuild_id: u64, prev: Index, hint: EntryId) {
         if self.node.progress_of(from).is_none() {
             return self.rules.reached(Branch::LearnerRejectionLate);
@@ -69,12 +73,13 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         self.replicate_to_all();
     }
 
-    /// Appends the promotion of a learner that the leader has not heard of, and restarts its window at
-    /// `at`. Appends another promotion for a learner that has skipped the first one: it got a snapshot, which
+    /// Appends the promotion of a learner that the leader has not heard of, and restarts its window at `at`.
+    /// Appends another promotion for a learner that has skipped the first one by installing a snapshot, which
     /// holds no entries.
     fn add_learner(&mut self, peer: NodeId, rebuild_id: u64, reached: Index, at: Index) {
-        // A snapshot is of committed entries. If the learner has the promotion as an entry and has yet to
-        // hear that it is committed, the second promotion does no harm.
+        // A snapshot covers only committed entries, so only a committed promotion can have been skipped. The
+        // learner may instead have the promotion as an entry, and not know yet that it is committed. The
+        // second promotion then does no harm.
         let skipped = reached.min(self.node.commit);
         let progress = self.progress(peer);
         if progress.rebuild_id != rebuild_id {

@@ -12,8 +12,8 @@
 //! ```
 //!
 //! - While it waits, the replica follows its leader, and neither votes nor acknowledges.
-//! - **A restart does not end the check.** Each start asks again, and a later epoch that the replica has
-//!   stored in between is no excuse: see [`keeps`].
+//! - **A restart does not end the check.** Each start asks again, and a lost entry counts even if the replica
+//!   has stored a later epoch in between: see [`keeps`].
 //! - **Only members end the check.** The replica asks the members in its log, those that an answer names, and
 //!   whoever sends it a message. A learner may have forgotten who the members are, so it does not answer.
 //! - A member may be down. Once a quorum has answered, the replica waits for
@@ -22,10 +22,10 @@
 //! - A learner's disk may have gone back to before its promotion. So the first answer begins another rebuild,
 //!   whatever it says.
 //! - A peer records only entries that no leader can replace, and a candidate's own vote only if it has voted
-//!   for that candidate, too. So a replica whose disk is whole lacks none of them.
+//!   for that candidate, too. So a replica whose disk is intact lacks none of the recorded claims.
 //!
-//! An answer must include every claim that the peer will get from the earlier starts. The caller ensures that
-//! with `incarnation.rs`.
+//! An answer must include every claim that the peer will ever receive from the replica's earlier starts. The
+//! caller ensures that with `katakv_policy::incarnation`.
 
 use crate::election::campaign::insert;
 use crate::node::rename_keys;
@@ -38,25 +38,27 @@ use serde::{Deserialize, Serialize};
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
-/// How far a replica's rollback check is.
+/// The phase of a replica's rollback check.
 ///
 /// ```text
 ///   start --> Waits -- a quorum has answered, and the wait is over --> GoesOn
 ///               |                                                        |
 ///               +------> Over <-- all have answered, or it rebuilds -----+
 /// ```
-/// A replica *is new* if its disk is empty and may be a lost one: see `empty_disk.rs`.
+/// A replica *is new* if its disk is empty and may replace a lost one: see `empty_disk.rs`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
-    /// The replica neither votes nor acknowledges, because so many answers are `missing`.
+    /// The replica neither votes nor acknowledges. It still waits for `missing` answers.
     Waits { missing: usize, is_new: bool },
-    /// The replica counts again, and asks the silent members when they connect.
+    /// The replica has stopped waiting, and votes and acknowledges again. It asks the silent members when
+    /// they connect.
     GoesOn { is_new: bool },
     /// No question is open.
     Over,
 }
 
-/// What a replica has found on its disk, until the members have said what it had promised to them.
+/// A rollback check in progress: the state that the replica has found on its disk, and the peers' answers so
+/// far.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct RollbackCheck {
     /// Epoch and vote at startup. With an empty disk, the highest epoch that a peer has reported.
@@ -65,9 +67,9 @@ pub(crate) struct RollbackCheck {
     pub(crate) log: EpochHistory,
     /// For each peer that the replica has asked: whether the answer is missing.
     pub(crate) is_missing: BTreeMap<NodeId, bool>,
-    /// How many election timeouts have passed.
+    /// How many election timeouts have counted towards the wait for silent peers.
     pub(crate) attempts: u32,
-    /// The peers that have answered as members, in order.
+    /// The peers that have answered as members, sorted by id.
     #[serde(rename = "witnesses")]
     pub(crate) responders: Vec<NodeId>,
     /// The end of the freshest log that an answer has named, with the members of that log.
@@ -75,7 +77,7 @@ pub(crate) struct RollbackCheck {
 }
 
 impl RollbackCheck {
-    /// `None` if the limits switch the questions off.
+    /// Begins a rollback check. Returns `None` if `Limits::recall_attempts` is 0.
     pub(crate) fn begin(config: &Config, hard: HardState, log: &impl Log) -> Option<RollbackCheck> {
         (config.limits.recall_attempts > 0).then(|| RollbackCheck {
             hard,
@@ -106,10 +108,11 @@ impl RollbackCheck {
     }
 }
 
-/// Whether a replica with this state and this log has what it has claimed.
+/// Whether a replica with the state `hard` and this `log` still has everything in `claim`.
 ///
-/// A vote binds only in its epoch. An acknowledged entry may be committed, so no later epoch excuses its loss. Only an
-/// entry of a later epoch does: its leader had all that was committed.
+/// A vote matters only in its own epoch. An acknowledged entry may be committed, so its loss counts even if
+/// the replica is in a later epoch. The entry may be missing only if the log has an entry of a later epoch,
+/// because the leader of that epoch had all committed entries.
 ///
 /// The check has a limit. Suppose that the first leader's disk has gone back to empty, and its peers remember
 /// only its vote. If that replica stores a later epoch and restarts before it hears of the vote, it stays a
@@ -120,7 +123,7 @@ fn keeps<R: Rules + ?Sized>(rules: &R, claim: &PeerClaim, hard: &HardState, log:
     let has_entries = log.epoch_at(durable.index) == Some(durable.epoch) || log.last().epoch > durable.epoch;
     match claim.epoch.cmp(&hard.epoch) {
         Ordering::Less => has_entries || rules.has_legacy(Legacy::ExcusesEarlierEpochs),
-        // With any vote on its disk it cannot vote again.
+        // Any vote on the disk will do, because it keeps the replica from voting again in this epoch.
         Ordering::Equal => has_entries && (!claim.voted || hard.vote.is_some()),
         Ordering::Greater => false,
     }
@@ -146,12 +149,12 @@ impl<L, S> Node<L, S> {
         matches!(self.rollback_check_phase(), Phase::Waits { .. })
     }
 
-    /// Whether it still has to ask `peer` what it had promised to it.
+    /// Whether the replica still needs the answer of `peer` for its rollback check.
     pub fn asks(&self, peer: NodeId) -> bool {
         self.unanswered().any(|asked| asked == peer)
     }
 
-    /// The peers that it still has to ask.
+    /// The peers whose answers the rollback check still needs.
     pub fn unanswered(&self) -> impl Iterator<Item = NodeId> {
         self.rollback_check.iter().flat_map(RollbackCheck::unanswered)
     }
@@ -184,7 +187,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             })
     }
 
-    /// A connection to or from `peer` is new: a question may get through now.
+    /// Asks `peer` if its answer is missing. The connection to or from the peer is new, so the question may
+    /// get through now.
     pub(crate) fn on_connected(&mut self, peer: NodeId) {
         if self.node.asks(peer) {
             let epoch = self.node.epoch();
@@ -192,9 +196,10 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         }
     }
 
-    /// Also asks the sender of a message, and the members that an answer names. The disk may have gone back to before a move,
-    /// and then the replica has made claims to members that its log does not name.
-    pub(crate) fn ask_whom_it_hears_of(&mut self, from: NodeId, message: &Message) {
+    /// Adds the sender of a message, and the members that an answer names, to the peers that the rollback
+    /// check asks. The disk may have been rolled back to before a move, and then the replica has made claims
+    /// to members that its log does not name.
+    pub(crate) fn ask_unknown_peers(&mut self, from: NodeId, message: &Message) {
         let named = match message {
             Message::PromisedAmong { members, .. } => Some(members.all()),
             _ => None,
@@ -211,7 +216,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         }
     }
 
-    /// An election timeout has passed, and answers are missing.
+    /// Repeats the unanswered questions after an election timeout.
     pub(crate) fn ask_again(&mut self) {
         self.rules.reached(Branch::AskedAgain);
         let counts = self.node.waits_out(self.rules);
@@ -225,10 +230,13 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         self.arm(Timer::Election);
     }
 
-    /// A peer has restarted. A removed replica names its successors, although it is a learner.
+    /// Tells a restarted peer what it had promised. A learner does not answer, except that a removed replica
+    /// does, to name the members that have succeeded it.
     pub(crate) fn on_restarted(&mut self, from: NodeId) {
-        let (epoch, claim) = (self.node.epoch(), self.node.answer_to(from));
-        let (last, members) = (self.node.log.last(), self.node.group().map(|group| group.members));
+        let epoch = self.node.epoch();
+        let claim = self.node.answer_to(from);
+        let last = self.node.log.last();
+        let members = self.node.group().map(|group| group.members);
         let is_removed = self.node.is_empty_learner() && members.is_some();
         let answer = match members {
             Some(members) => Message::PromisedAmong {
@@ -244,7 +252,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         }
     }
 
-    /// A peer whose log ends at `last`, and has these `members`, says what this replica had promised to it.
+    /// Handles a peer's report of what this replica had promised to it. The peer's log ends at `last`, and
+    /// has these `members`.
     pub(crate) fn on_promised(
         &mut self,
         from: NodeId,
@@ -257,14 +266,16 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             return self.rules.reached(Branch::RecalledAlready);
         };
         let has_kept = match node.rollback_check_phase() {
-            // The replica may have made this claim since it started.
+            // The replica may have made this claim since it started, so check the claim against the current
+            // state.
             Phase::GoesOn { .. } if claim.epoch > check.hard.epoch => {
                 let log = node.log.epoch_history(node.log.last().index);
                 keeps(self.rules, &claim, &node.hard, &log)
             }
             _ => keeps(self.rules, &claim, &check.hard, &check.log),
         };
-        // A learner may lack claims that this peer does not know of.
+        // A learner always begins another rebuild, because it may have lost claims that this peer does not
+        // know of.
         if !node.membership().is_voter() || !has_kept {
             return self.has_forgotten(last);
         }
@@ -282,14 +293,15 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         }
     }
 
-    /// Forgets the questions, if all are answered.
+    /// Ends the rollback check, if all peers have answered.
     pub(super) fn end_rollback_check(&mut self) {
         self.node
             .rollback_check
             .take_if(|check| check.unanswered().next().is_none());
     }
 
-    /// The replica's disk lacks something that it has claimed, or may lack it.
+    /// Begins a rebuild, because the replica's disk lacks, or may lack, something that the replica has
+    /// claimed.
     pub(super) fn has_forgotten(&mut self, last_of_peer: EntryId) {
         self.rules.reached(Branch::PromiseForgotten);
         self.begin_rebuild(last_of_peer);

@@ -1,11 +1,12 @@
-//! How a replica starts: what its node tells it before any message. The server and the model both ask [`Startup::inputs`].
+//! The facts that a node tells a starting replica before any message. The server and the model both get them
+//! from [`Startup::inputs`].
 
 use crate::step::Step;
 use crate::{EntryId, Epoch, HardState, Legacy, Log, Membership, Node, Rules, Store};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// What a node tells a replica that has started.
+/// A fact that a node tells a replica that has just started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum StartFact {
     /// The first input of a replica that has started: [`Node::allow_moves`].
@@ -36,12 +37,13 @@ pub enum StartFact {
     /// The replica's data directory is not a bootstrap member. Unless the replica has been a learner before,
     /// it becomes one. Unlike [`StartFact::Begun`], this also holds for a replica with the data of a backup.
     Successor,
-    /// The replica campaigns in no earlier epoch, so that its entries get other ids than those of an earlier cluster. Raft allows a
-    /// candidate to skip epochs. This is needed at each start until the replica has reached that epoch.
+    /// The replica campaigns in no epoch before this one, so that its entries do not reuse the ids of an
+    /// earlier cluster. Raft allows a candidate to skip epochs. This is needed at each start until the
+    /// replica has reached that epoch.
     FirstEpoch(Epoch),
 }
 
-/// What the fact asks of the replica, as traces say it.
+/// Describes, for traces, what the fact asks of the replica.
 impl fmt::Display for StartFact {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -57,7 +59,7 @@ impl fmt::Display for StartFact {
     }
 }
 
-/// How a data directory has come to its cluster.
+/// How a data directory has joined its cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Joined {
     /// The directory belongs to no bootstrap yet.
@@ -70,29 +72,30 @@ pub enum Joined {
     Former(Arrival),
 }
 
-/// When a directory has come to a cluster that a program before wire version 15 has bootstrapped. That
-/// decides what its empty replicas do.
+/// When a directory has joined a cluster that a program before wire version 15 has bootstrapped. This decides
+/// what the directory's empty replicas do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Arrival {
-    /// At the bootstrap. The replicas may begin with a quorum.
+    /// The directory took part in the bootstrap. Its replicas may begin with a quorum.
     #[serde(rename = "Founder")]
     BootstrapMember,
-    /// Later, perhaps for the first time. The replicas begin only if all their peers are empty, too.
+    /// The directory came later, perhaps for the first time. Its replicas begin only if all their peers are
+    /// empty, too.
     Late,
-    /// After the cluster had begun without this directory. The replicas are learners.
+    /// The cluster had begun without this directory. Its replicas are learners.
     Successor,
 }
 
 /// What a node knows about one of its replicas.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Startup {
-    /// Random, and another one at each start: see [`Node::allow_moves`].
+    /// A random number that is new at each start: see [`Node::allow_moves`].
     pub start_id: u64,
     /// Whether the partition has just come to this node, so that the replica has no record.
     pub is_added: bool,
     /// Whether the cluster uses a version in which votes name their log.
     pub names_votes: bool,
-    /// How the directory has come to its cluster.
+    /// How the data directory has joined its cluster.
     pub joined: Joined,
     /// Whether the node has heard of a change of the partition's members.
     pub has_changed: bool,
@@ -101,8 +104,8 @@ pub struct Startup {
 }
 
 impl Startup {
-    /// What `replica` has not been told yet, in order. A node asks again when it has learned something, and before it gives the
-    /// replica another message.
+    /// The facts that `replica` has not been told yet, in order. A node calls this again whenever it has
+    /// learned something, before it gives the replica another message.
     pub fn inputs<L, S>(self, replica: &Node<L, S>) -> impl Iterator<Item = StartFact> + use<L, S> {
         let start_id = self.start_id;
         let first = match replica.start_id() {
@@ -118,7 +121,8 @@ impl Startup {
             .flatten()
     }
 
-    /// Whether a replica that was never promoted is a voter or a learner, once the node knows that.
+    /// The fact that decides whether a replica that was never promoted is a voter or a learner. `None` if the
+    /// node does not know that yet, or has nothing to tell.
     fn membership_fact<L, S>(self, replica: &Node<L, S>) -> Option<StartFact> {
         if self.is_added || replica.membership() != Membership::Original {
             return None;
@@ -127,7 +131,8 @@ impl Startup {
             Joined::NotYet => None,
             // A bootstrap member has forgotten nothing, whatever has happened while it was away.
             Joined::AsBootstrapMember => replica.is_new().then_some(StartFact::BootstrapMember),
-            // The directory may be empty, or restored from a backup. Either way it may stand for one that was lost.
+            // The directory may be empty, or restored from a backup. Either way it may replace one that was
+            // lost.
             Joined::Later => Some(StartFact::Successor),
             Joined::Former(arrival) => {
                 let has_begun = arrival == Arrival::Successor || self.has_changed;

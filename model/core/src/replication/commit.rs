@@ -21,7 +21,7 @@ pub(crate) struct Levels {
 }
 
 impl Levels {
-    /// Up to which entry `level` is reached.
+    /// The last index that has reached `level`.
     pub(crate) fn reached_to(&self, level: AckLevel) -> Index {
         match level {
             AckLevel::Leader => self.acknowledged,
@@ -31,15 +31,15 @@ impl Levels {
         }
     }
 
-    /// What to answer to a write that waits, if its outcome is known and its level is reached. A write that
-    /// changed nothing needs no copies. It is applied, so its outcome is final.
+    /// The outcome to report for a waiting write, once it is known and the write has reached its level. A
+    /// write that changed nothing need not reach its level: it is applied, so its outcome is final.
     pub(crate) fn outcome_of(&self, write: &PendingWrite) -> Option<Outcome> {
         let is_reached = || write.index <= self.reached_to(write.level);
         write.outcome.filter(|outcome| !outcome.is_done() || is_reached())
     }
 
-    /// On how many replicas the entry at `index` is known to be durable. A new leader has not heard of its
-    /// followers' logs, but what is committed is on a quorum.
+    /// On how many replicas the entry at `index` is known to be durable. A new leader does not know its
+    /// followers' logs yet, but it knows that a committed entry is on a quorum.
     pub(crate) fn copies_of(&self, index: Index) -> u8 {
         let counted = self.copies.iter().filter(|copy| **copy >= index).count();
         let committed = if index <= self.commit { QUORUM } else { 0 };
@@ -48,7 +48,7 @@ impl Levels {
 }
 
 impl<L: Log, S: Store> Node<L, S> {
-    /// How far the levels are reached; `None` if it does not lead.
+    /// How far the log has reached each level; `None` if this replica does not lead.
     pub(crate) fn levels(&self) -> Option<Levels> {
         self.leadership()?;
         let mut copies = self.copies(self.members());
@@ -61,11 +61,13 @@ impl<L: Log, S: Store> Node<L, S> {
         {
             copies[REPLICAS - 1] = Index::ZERO;
         }
-        let (durable, commit) = (self.durable(), self.commit);
+        let durable = self.durable();
+        let commit = self.commit;
         // The leader's own disk counts as one copy, even if the leader is not in the new group.
         copies[0] = copies[0].max(durable);
-        // A failover truncates what only the leader has. This bounds how much of it is acknowledged (Redis
-        // does it with `min-replicas-to-write`: it refuses writes once its replicas lag).
+        // A failover truncates the entries that only the leader has, so limit how many of them are
+        // acknowledged. Redis does this with `min-replicas-to-write`: it refuses writes once its replicas
+        // lag.
         let bound = commit.plus(self.config.limits.leader_acks_max as usize);
         Some(Levels {
             copies,
@@ -91,16 +93,18 @@ impl<L: Log, S: Store> Node<L, S> {
         1 + self.followers().filter(has_entry).count() as u8
     }
 
-    /// Up to which entry `level` is reached, as far as it knows; `None` if it does not lead. A caller that
-    /// keeps questions about levels learns here when to ask [`level_status`](crate::level_status) again.
+    /// The last index that is known to have reached `level`; `None` if this replica does not lead. A caller
+    /// with waiting questions about levels uses this to decide when to call
+    /// [`level_status`](crate::level_status) again.
     pub fn reached_to(&self, level: AckLevel) -> Option<Index> {
         Some(self.levels()?.reached_to(level))
     }
 }
 
 impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
-    /// Commits what enough copies have, and answers the writes that have reached their level. The leader's
-    /// own copy counts once it is synced, so it may write and replicate in parallel (thesis, §10.2.1).
+    /// Commits the entries that a quorum has synced, and answers the writes that have reached their level.
+    /// The leader's own copy counts once it is synced, so the leader may write and replicate in parallel
+    /// (thesis, §10.2.1).
     pub(crate) fn maybe_commit(&mut self) {
         let copies = self.node.copies(self.rules.committers(self.node.members()));
         let reached = copies[self.rules.commit_quorum() - 1];
@@ -123,7 +127,8 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// Answers each write whose outcome is known and whose level is reached.
     pub(crate) fn answer_writes(&mut self) {
         let levels = self.node.levels().expect("only a leader answers writes");
-        let (effects, log) = (&mut *self.effects, &self.node.log);
+        let effects = &mut *self.effects;
+        let log = &self.node.log;
         let Role::Leader(leadership) = &mut self.node.role else {
             unreachable!("only a leader answers writes")
         };

@@ -1,4 +1,5 @@
-//! What is left of dropped entries: their epochs. Kafka's leader epoch cache is the same.
+//! The epoch history: the epochs of a log's entries, which are kept after compaction. Kafka's leader epoch
+//! cache is the same idea.
 
 use crate::{EntryId, Epoch, Group, Index};
 use serde::{Deserialize, Serialize};
@@ -13,7 +14,8 @@ const EPOCHS_MAX: usize = 1 << 18;
 /// Which entries each epoch has in a log. The history is kept when entries are compacted, so a replica can
 /// still tell whether its log had the entry that a session token names.
 ///
-/// At the beginning of a log, in a snapshot and in a checkpoint it also has the last [`Group`] among these entries.
+/// At the beginning of a log, in a snapshot and in a checkpoint, the history also has the last [`Group`]
+/// among its entries.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(from = "Stored", into = "Stored")]
 pub struct EpochHistory {
@@ -67,7 +69,7 @@ impl Hash for EpochHistory {
     }
 }
 
-/// The entries of `epoch`: from where the run before it ends, up to `last`.
+/// The entries of `epoch`: those after the end of the previous run, up to `last`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Run {
     epoch: Epoch,
@@ -97,8 +99,8 @@ impl EpochHistory {
         Some(self.runs[place].last)
     }
 
-    /// Whether epochs and indexes grow from run to run, and there are not too many runs. Bytes from outside may break
-    /// that.
+    /// Whether epochs and indexes grow from run to run, and there are not too many runs. Untrusted bytes may
+    /// violate this.
     pub fn is_valid(&self) -> bool {
         let grows = |[run, next]: &[Run; 2]| run.epoch < next.epoch && run.last < next.last;
         let begins = |run: &Run| run.epoch > Epoch::ZERO && run.last > Index::ZERO;
@@ -107,7 +109,7 @@ impl EpochHistory {
             && self.runs.array_windows().all(grows)
     }
 
-    /// The last group among its entries, if it has kept one.
+    /// The last group among the history's entries, if the history has kept one.
     pub fn group(&self) -> Option<&Arc<Group>> {
         self.group.as_ref()
     }

@@ -44,7 +44,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
 
 impl<L: Log, S: Store> Node<L, S> {
     /// The last entry before the rejected `prev` at which this log may agree with the leader's. Epochs never
-    /// decrease along a log, so the leader has no entry of a later epoch than `prev` before it.
+    /// decrease along a log, so no entry before `prev` in the leader's log has a later epoch than `prev`.
     fn highest_agreement(&self, prev: EntryId) -> EntryId {
         let up_to = self.log.last().index.min(prev.index.previous());
         let index = last_up_to_epoch(&self.log, prev.epoch, up_to);

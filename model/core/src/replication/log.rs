@@ -1,13 +1,14 @@
-//! What the protocol needs of a log.
+//! The interface between the protocol and a log.
 
 use crate::{Entry, EntryId, Epoch, EpochHistory, Index};
 
-/// A partition's log, as the protocol sees it. Changes are in memory at once. `Input::Synced` says what is
-/// durable, the log never does.
+/// A partition's log, as the protocol sees it. Changes take effect in memory at once. The log does not know
+/// what is durable: `Input::Synced` reports that.
 ///
 /// Invariants: indexes are consecutive from 1. Epochs never decrease along the log, so the entries of one
 /// epoch are one run. The entries up to [`Log::compacted`] are dropped, but their epoch history is kept:
-/// questions about epochs get the same answers as before, except those about the oldest of very many.
+/// questions about epochs get the same answers as before, except about the oldest epochs of a very long
+/// history.
 pub trait Log {
     /// The last entry, or [`EntryId::ZERO`].
     fn last(&self) -> EntryId;
@@ -18,7 +19,8 @@ pub trait Log {
     /// The last entry of `epoch`, if it has any.
     fn last_of_epoch(&self, epoch: Epoch) -> Option<Index>;
 
-    /// Whether the log may have had the entry `id`, and no longer knows it: there were too many epochs since.
+    /// Whether the log may have had the entry `id`, but can no longer tell, because too many epochs have
+    /// followed.
     fn has_forgotten(&self, id: EntryId) -> bool;
 
     /// The last entry that is dropped, or [`EntryId::ZERO`].
@@ -37,18 +39,19 @@ pub trait Log {
     /// Appends the next entry. Its index follows the last one's.
     fn append(&mut self, entry: Entry);
 
-    /// Truncates everything after `after`, which is not dropped.
+    /// Truncates everything after `after`, which must not lie before the last dropped entry.
     fn truncate_after(&mut self, after: Index);
 
-    /// Lets the log begin after the last entry of `base`. What follows it stays if the log has that entry;
-    /// otherwise nothing does (Raft §7, steps 6 and 7 of InstallSnapshot).
+    /// Lets the log begin after the last entry of `base`. If the log has that entry, it keeps the later
+    /// entries. Otherwise it drops all entries (Raft §7, steps 6 and 7 of InstallSnapshot).
     fn rebase(&mut self, base: EpochHistory);
 }
 
 /// The last index, not beyond `up_to`, whose epoch is at most `epoch`. Epochs never decrease along a log, so
-/// a binary search finds it: the question may come from a peer, and must not cost much.
+/// a binary search finds it. The search must be cheap, because a peer's message can trigger it.
 pub(crate) fn last_up_to_epoch(log: &impl Log, epoch: Epoch, up_to: Index) -> Index {
-    let (mut found, mut end) = (Index::ZERO, up_to);
+    let mut found = Index::ZERO;
+    let mut end = up_to;
     while found < end {
         let middle = Index(found.0 + (end.0 - found.0).div_ceil(2));
         if log.epoch_at(middle).is_some_and(|at_middle| at_middle <= epoch) {

@@ -1,7 +1,7 @@
 //! Whether a key has been absent all the time since a client read it.
 //!
-//! A deleted key leaves no version, so two reads that find a key absent say nothing about the time between them. The log
-//! does, because only an entry that names a key can create it.
+//! A deleted key leaves no version, so two reads that find a key absent say nothing about the time between
+//! them. The log shows what happened in between, because only an entry that names a key can create it.
 //!
 //! ```text
 //!   e1:4  the client reads k: absent
@@ -73,11 +73,13 @@ impl<L: Log, S: Store> Node<L, S> {
             })
     }
 
-    /// Resolves the absences in `batch`, which the caller must give to `step` next. Takes out the reads whose absence
-    /// cannot be confirmed, and returns their ids.
+    /// Resolves the absences in `batch`, which the caller must give to `step` next. Removes from the batch
+    /// the reads whose absence cannot be confirmed, and returns their ids.
     pub fn resolve_absences(&self, batch: &mut Vec<Request>) -> Vec<RequestId> {
-        // The writes of a batch are appended in order, so an earlier one can end the absence of a later one.
-        let (mut written, mut counted) = (BTreeSet::new(), 0);
+        // The writes of a batch are appended in order, so an earlier write can end an absence that a later
+        // write claims.
+        let mut written = BTreeSet::new();
+        let mut counted = 0;
         for place in 0..batch.len() {
             let absences = batch[place].body.transaction().map(absences_of);
             let Some(absences) = absences.filter(|it| !it.is_empty()) else {
@@ -110,12 +112,12 @@ impl<L: Log, S: Store> Node<L, S> {
             return true;
         };
         *seen = absence.since;
-        // A replica that is behind refuses the ordinary read.
+        // If the replica is behind, keep the read: `step` refuses it like any other session read.
         self.applied().index < absence.since.index || self.confirms(&[(key.clone(), absence)].into())
     }
 }
 
-/// For a key with several absences, the earliest one.
+/// The absences that the transaction's conditions claim. If a key has several, the earliest one counts.
 fn absences_of(transaction: &Transaction) -> Absences {
     let mut absences = Absences::new();
     for condition in &transaction.conditions {
@@ -127,8 +129,9 @@ fn absences_of(transaction: &Transaction) -> Absences {
     absences
 }
 
-/// The `ops` of a write, unless an unresolved absence is sure to fail it. If such a write counted, clients that all want
-/// to create one key could make each other fail for ever.
+/// The `ops` of a write, or none if the write has an unresolved absence and so is sure to fail. If such a
+/// write ended the absences of others, clients that all want to create one key could make each other fail for
+/// ever.
 fn possible_ops<'a>(transaction: Option<&Transaction>, ops: &'a [Op]) -> &'a [Op] {
     let mut versions = transaction
         .iter()

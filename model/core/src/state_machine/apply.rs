@@ -1,4 +1,4 @@
-//! Applying entries: what is committed and durable here changes the store.
+//! Applies to the store the entries that are both committed and synced on this replica.
 //!
 //! An entry becomes a list of [`Change`]s, so that stores know nothing of operations and conditions.
 
@@ -10,14 +10,14 @@ use crate::{
 };
 use std::slice;
 
-/// What an entry makes of one key.
+/// The effect of an entry on one key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change {
     /// The key.
     pub key: Bytes,
-    /// Its new value; `None` if it is removed.
+    /// The key's new value; `None` if the key is removed.
     pub value: Option<Bytes>,
-    /// When it expires, in milliseconds since the Unix epoch; `None` if it does not.
+    /// When the key expires, in milliseconds since the Unix epoch; `None` if it does not.
     pub deadline_ms: Option<u64>,
 }
 
@@ -33,7 +33,8 @@ impl Change {
 }
 
 impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
-    /// Applies what is both committed and durable here. So after a crash, no store is ahead of its log.
+    /// Applies the entries that are both committed and synced on this replica. So after a crash, no store is
+    /// ahead of its log.
     pub(crate) fn apply_committed(&mut self) {
         self.node.install_staged();
         let to = self.node.commit.min(self.node.durable());
@@ -126,7 +127,8 @@ fn apply<R: Rules + ?Sized, S: Store>(rules: &R, store: &mut S, entry: &Entry) -
     Some(outcome)
 }
 
-/// What `ops` change in the state of `store`, if `conditions` hold there.
+/// The outcome of `ops` and the changes that they make to `store`. There are no changes unless `conditions`
+/// hold.
 fn execute<R: Rules + ?Sized, S: Store>(
     rules: &R,
     store: &S,
@@ -139,7 +141,8 @@ fn execute<R: Rules + ?Sized, S: Store>(
     (conflict.unwrap_or(outcome), changes)
 }
 
-/// What `ops` make of their keys, in order. If one of them is impossible, there is no change at all.
+/// The outcome of `ops` and the changes that they make, in order. If one operation fails, there are no
+/// changes at all.
 fn changes<R: Rules + ?Sized, S: Store>(rules: &R, store: &S, ops: &[Op]) -> (Outcome, Vec<Change>) {
     let mut outcome = Outcome::Done;
     let mut extended_bytes = 0;
@@ -209,13 +212,14 @@ fn last_of<'a>(changes: &'a [Change], key: &Bytes) -> Option<&'a Change> {
     changes.iter().rfind(|change| change.key == *key)
 }
 
-/// The number in `value`. It must be written as an `i64` is printed, so that `+7` and `007` are not numbers.
+/// Parses the number in `value`. The text must be exactly as an `i64` is printed, so `+7` and `007` are not
+/// numbers.
 pub fn decimal(value: &Bytes) -> Option<i64> {
     let number: i64 = str::from_utf8(value).ok()?.parse().ok()?;
     (number.to_string().as_bytes() == &value[..]).then_some(number)
 }
 
-/// The first condition that does not hold.
+/// The conflict of the first condition that does not hold, if there is one.
 fn conflict<R: Rules + ?Sized, S: Store>(rules: &R, store: &S, conditions: &[Condition]) -> Option<Outcome> {
     (0..)
         .zip(conditions)

@@ -10,20 +10,21 @@
 //!   c 2, done 0 -->  e1:6  if k is absent: put k    1: e1:5 done, 2: e1:6 conflict
 //!   c 3, done 2 -->  e1:7  put j                    3: e1:7 done
 //! ```
-//! Sessions are from the thesis (§6.3). That a client may use its numbers in any order, and says which
-//! results may go, is from RIFL (Lee et al. 2015). `deduplication.rs` decides whether a write is new.
+//! Sessions are from the thesis (§6.3). As in RIFL (Lee et al. 2015), a client may use its numbers in any
+//! order, and says which results may be dropped. `deduplication.rs` decides whether a write is new.
 //!
-//! Nothing here has to be rolled back: only committed entries are applied. An entry that is truncated takes
-//! with it all that was known of its write.
+//! Nothing here has to be rolled back: only committed entries are applied. A truncated entry leaves no trace
+//! of its write.
 
 use crate::{EntryId, Index, Outcome, Transaction};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// How many writes a client may have beyond those that it is done with. It bounds the client table.
+/// The maximum number of unfinished writes of one client: those beyond [`WriteId::done`]. This bounds the
+/// client table.
 pub const WRITES_IN_FLIGHT_MAX: u64 = 128;
 
-/// Which write of which client.
+/// Identifies one write of one client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct WriteId {
     /// The client: the entry that registered it. Entry ids are unique, so client ids are, too.
@@ -45,30 +46,30 @@ impl WriteId {
 /// A client's changes with their write id. They are applied together, and only once.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct IdempotentWrite {
-    /// Their id.
+    /// The id of the write.
     #[serde(alias = "origin")]
     pub write_id: WriteId,
-    /// The changes. A single blind one is a transaction without conditions.
+    /// The changes. A single unconditional change is a transaction without conditions.
     pub transaction: Transaction,
 }
 
 /// The result of an idempotent write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct WriteResult {
-    /// Its entry.
+    /// The write's entry.
     pub at: EntryId,
     /// What the entry did.
     pub outcome: Outcome,
 }
 
-/// What is kept of one client.
+/// The client table's record of one client.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ClientRecord {
     /// The index of the client's last entry.
     pub active: Index,
     /// The client is done with its writes up to this number.
     pub done: u64,
-    /// The results of its later writes, by number.
+    /// The results of the client's writes after `done`, by sequence number.
     pub executed: BTreeMap<u64, WriteResult>,
 }
 
@@ -86,9 +87,9 @@ pub enum ClientUpdate {
     },
     /// The entry is a client's write.
     Executed {
-        /// Which write.
+        /// The id of the write.
         write_id: WriteId,
-        /// What it did.
+        /// What the write did.
         outcome: Outcome,
     },
 }
@@ -139,7 +140,8 @@ impl ClientTable {
 }
 
 impl ClientRecord {
-    /// The entry `id` has executed the client's write `write_id`.
+    /// Records that the entry `id` has executed the client's write `write_id`. Drops the results that the
+    /// client is done with.
     fn add_result(&mut self, id: EntryId, write_id: &WriteId, outcome: Outcome) {
         self.active = id.index;
         self.done = self.done.max(write_id.done);

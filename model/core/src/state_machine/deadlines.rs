@@ -1,4 +1,4 @@
-//! When which key expires. This is part of the replicated state, beside the data.
+//! The deadlines of keys. They are part of the replicated state, beside the data.
 
 use crate::{Bytes, Scan};
 use serde::{Deserialize, Serialize};

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 pub struct MemStore {
     applied: EntryId,
     state: StoreData,
-    /// In the order of their ids.
+    /// The quarantined entries, in the order of their ids.
     quarantine: Vec<Entry>,
 }
 
@@ -26,22 +26,22 @@ impl MemStore {
         }
     }
 
-    /// Its keys, values and versions.
+    /// The store's keys, values and versions.
     pub fn data(&self) -> &BTreeMap<Bytes, Versioned> {
         &self.state.data
     }
 
-    /// All that it holds except the quarantine.
+    /// Everything in the store except the quarantine.
     pub fn contents(&self) -> &StoreData {
         &self.state
     }
 
-    /// Its quarantine, in the order of the ids.
+    /// The quarantined entries, in the order of their ids.
     pub fn in_quarantine(&self) -> &[Entry] {
         &self.quarantine
     }
 
-    /// As [`Store::apply`]; `replaced` gets what each change has replaced.
+    /// As [`Store::apply`], but calls `replaced` with the key and its previous value for each change.
     pub fn apply_over(
         &mut self,
         id: EntryId,
@@ -64,7 +64,8 @@ impl MemStore {
             self.state.deadlines.set(key, *deadline_ms);
             let before = match value {
                 Some(value) => {
-                    let (value, version) = (value.clone(), id);
+                    let value = value.clone();
+                    let version = id;
                     self.state.data.insert(key.clone(), Versioned { value, version })
                 }
                 None => self.state.data.remove(key),

@@ -1,11 +1,11 @@
-//! What the protocol needs of a key-value store.
+//! The interface between the protocol and a key-value store.
 
 use crate::{
     Bytes, Change, ClientTable, ClientUpdate, Deadlines, Entry, EntryId, Refusal, Scan, ScanPage,
     SnapshotData, Versioned,
 };
 
-/// The data that committed entries change. The protocol decides what they do.
+/// The data that committed entries change. The protocol, not the store, decides what each entry does.
 ///
 /// The store's disk may lag behind: recovery applies again what the log still holds, or installs a snapshot
 /// again. The store is never ahead of the durable log, because only durable entries are applied.
@@ -27,9 +27,10 @@ pub trait Store {
         Ok(self.get(key))
     }
 
-    /// Whether the store has *halted*, because [`Store::get`] or [`Store::version`] could not read a key. The replica
-    /// then applies no entry and answers no client, but it still logs and votes. A snapshot ends the halt. So may the
-    /// store's owner, whose next input must then be no request: that step first has to apply the entries that wait.
+    /// Whether the store has *halted*, because [`Store::get`] or [`Store::version`] could not read a key. The
+    /// replica then applies no entry and answers no client, but it still logs and votes. A snapshot ends the
+    /// halt. The store's owner may end it, too. The next input must then not be a request, because the
+    /// replica first has to apply the waiting entries.
     fn has_halted(&self) -> bool {
         false
     }
@@ -65,7 +66,7 @@ pub trait Store {
         true
     }
 
-    /// Keeps truncated entries beside the data. Some may be here already.
+    /// Stores truncated entries beside the data. Some of them may already be in quarantine.
     fn quarantine(&mut self, entries: Vec<Entry>);
 
     /// The entries in quarantine from `from` on, in the order of their ids: at most `count_max`, at most

@@ -1,4 +1,4 @@
-//! An input, as event logs and traces have it.
+//! The layout of an input in event logs and traces.
 
 use crate::{Bytes, Epoch, Index, Input, MembershipChange, Message, NodeId, Request, StartFact, Timer};
 use serde::{Deserialize, Serialize};

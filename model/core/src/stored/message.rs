@@ -1,4 +1,4 @@
-//! A message, as the wire, event logs and traces have it.
+//! The layout of a message on the wire, and in event logs and traces.
 
 use crate::{Entries, EntryId, Epoch, Index, Members, Message, PeerClaim, Snapshot};
 use serde::{Deserialize, Serialize};

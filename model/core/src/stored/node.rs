@@ -1,4 +1,4 @@
-//! A replica that has just started, as event logs have it. Use this module with `#[serde(with)]`.
+//! The layout of a replica that has just started, in event logs. Use this module with `#[serde(with)]`.
 //!
 //! The layout lacks what the replica's first inputs tell it: see [`Startup`](crate::Startup).
 
@@ -44,7 +44,8 @@ impl<'a, L, S> Stored<&'a L, &'a S> {
         let recall = node.rollback_check.as_ref().map(|recall| StoredRecall {
             hard: recall.hard,
             log: recall.log.clone(),
-            // Once the log has a group, the replica takes the peers that it asks from there.
+            // Once the log has a group, the replica asks that group's members, so no initial peer is stored
+            // as unanswered.
             unanswered: peers.map(|peer| node.group().is_none() && node.asks(peer)),
             attempts: recall.attempts,
         });
@@ -92,13 +93,13 @@ impl<L, S> Stored<L, S> {
     }
 }
 
-/// The table of the two initial `peers`, from their `rows`. A default row stands for none.
+/// Builds a map from the two initial `peers` to their `rows`. A row with the default value is left out.
 fn by_peer<T: Default + PartialEq>(peers: [NodeId; 2], rows: [T; 2]) -> BTreeMap<NodeId, T> {
     let rows = peers.into_iter().zip(rows);
     rows.filter(|(_, row)| *row != T::default()).collect()
 }
 
-/// What an event log keeps of a replica. The log and the store are borrowed.
+/// The part of a replica that an event log keeps. The log and the store are borrowed.
 pub fn kept<L, S>(node: &Node<L, S>) -> Node<&L, &S> {
     Stored::of(node).into_node()
 }
@@ -108,7 +109,7 @@ pub fn serialize<S: Serializer>(node: &Node<MemLog, MemStore>, to: S) -> Result<
     Stored::of(node).serialize(to)
 }
 
-/// Reads such a replica.
+/// Reads a replica that [`serialize`] has written.
 pub fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Box<Node<MemLog, MemStore>>, D::Error> {
     Ok(Box::new(Stored::deserialize(from)?.into_node()))
 }

@@ -1,4 +1,4 @@
-//! A refusal, as the wire, event logs and traces have it.
+//! The layout of a refusal on the wire, and in event logs and traces.
 
 use crate::{EntryId, NodeId, Refusal};
 use serde::{Deserialize, Serialize};

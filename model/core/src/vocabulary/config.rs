@@ -3,20 +3,20 @@
 use crate::{NodeId, REPLICAS};
 use serde::{Deserialize, Serialize};
 
-/// A replica's place in its partition's group, and its limits.
+/// A replica's id, its initial peers in the partition's group, and its limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Config {
-    /// This replica.
+    /// The id of this replica.
     pub id: NodeId,
     /// The other two initial members, in ascending order. [`Node::peers`](crate::Node::peers) returns the
     /// current ones.
     pub peers: [NodeId; REPLICAS - 1],
-    /// Its limits.
+    /// The replica's limits.
     pub limits: Limits,
 }
 
 impl Config {
-    /// The replica `id` of the group `members`.
+    /// The configuration of the replica `id` in the group `members`.
     pub fn new(id: NodeId, members: [NodeId; REPLICAS], limits: Limits) -> Config {
         assert!(
             limits.window > 0
@@ -40,11 +40,11 @@ impl Config {
 /// The bounds of a replica's memory and messages, and the optional parts of the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Limits {
-    /// How many unacknowledged appends a follower may have.
+    /// The maximum number of unacknowledged appends to one follower.
     pub window: u32,
-    /// How many entries an append has at most.
+    /// The maximum number of entries in one append.
     pub append_entries_max: u32,
-    /// How many bytes of entries an append has at most, but at least one entry.
+    /// The maximum size of the entries in one append, in bytes. A larger entry is sent alone.
     pub append_bytes_max: u32,
     /// How many entries may wait to be committed and durable on the leader. Further writes are answered
     /// `Busy`. The same number of writes may wait for level `all`.
@@ -70,20 +70,23 @@ pub struct Limits {
     pub transfer_heartbeats: u32,
     /// Whether the operations of truncated entries are kept. Only questions about lost writes read them.
     pub quarantine: bool,
-    /// How many clients a leader keeps in the client table. A new client then replaces the one that was
-    /// inactive for longest. Replicas may differ: the log names the client that is forgotten.
+    /// How many clients a leader keeps in the client table. When the table is full, a new client replaces the
+    /// one that was inactive for longest. Replicas may have different limits, because the log names the
+    /// client that is forgotten.
     pub clients_max: u32,
-    /// How many keys one entry expires at most. Replicas may differ: the entry names the number.
+    /// The maximum number of keys that one entry expires. Replicas may have different limits, because the
+    /// entry names the number.
     pub expired_max: u32,
-    /// A restarted replica asks its peers what it had promised them. Once a quorum has answered, it waits so
-    /// many election timeouts for the remaining peers. With 0 it never asks, and does not detect a disk
-    /// rollback.
+    /// How many election timeouts a restarted replica waits for its remaining peers, once a quorum has
+    /// reported what the replica had promised (the rollback check). With 0 the replica never asks, and does
+    /// not detect a disk rollback.
     pub recall_attempts: u32,
 }
 
 impl Limits {
-    /// What a server starts with, and what the scope `production` checks. A restarted replica waits three election timeouts
-    /// for its peers, about a second. While a node is down, a restart of another one stops writes for so long.
+    /// The limits that a server starts with, and that the scope `production` checks. A restarted replica
+    /// waits three election timeouts for its peers, about a second. So while one node is down, a restart of
+    /// another one stops writes for that long.
     pub fn of_server() -> Limits {
         Limits {
             recall_attempts: 3,
@@ -106,7 +109,8 @@ impl Default for Limits {
             // Eight heartbeats of 50 ms are the longest election timeout. By then the followers have missed
             // the leader, too.
             quorum_heartbeats: 8,
-            // As long as a failover takes. To wait longer would be worse than to stop without a transfer.
+            // Eight heartbeats are as long as a failover takes. Waiting longer would be worse than stopping
+            // without a transfer.
             transfer_heartbeats: 8,
             quarantine: true,
             clients_max: 1024,

@@ -10,7 +10,7 @@ pub const PARTITIONS: u8 = 10;
 /// How many replicas a partition has.
 pub const REPLICAS: usize = 3;
 
-/// A node of the cluster, by its place in the configuration.
+/// A node of the cluster, identified by its position in the configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct NodeId(pub u8);
 
@@ -31,9 +31,10 @@ impl Partition {
 pub struct Epoch(pub u64);
 
 impl Epoch {
-    /// Before the first election.
+    /// The epoch before the first election.
     pub const ZERO: Epoch = Epoch(0);
-    /// No cluster gets here. A message with a higher epoch is refused, so [`Epoch::next`] cannot wrap.
+    /// An epoch that no cluster reaches. A message with a higher epoch is refused, so [`Epoch::next`] cannot
+    /// wrap.
     pub const LIMIT: Epoch = Epoch(u64::MAX / 2);
 
     /// How far a peer's epoch may be ahead: more than decades of elections. Without this bound, one forged
@@ -46,14 +47,14 @@ impl Epoch {
     }
 }
 
-/// A position in a partition's log. The first entry has index 1; 0 is the place before it.
+/// A position in a partition's log. The first entry has index 1, and 0 is the position before it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Index(pub u64);
 
 impl Index {
-    /// The place before the first entry.
+    /// The position before the first entry.
     pub const ZERO: Index = Index(0);
-    /// No log gets here. A message with a higher index is refused.
+    /// An index that no log reaches. A message with a higher index is refused.
     pub const LIMIT: Index = Index(u64::MAX / 2);
 
     /// The index after this one.
@@ -61,30 +62,31 @@ impl Index {
         Index(self.0 + 1)
     }
 
-    /// The index before this one; [`Index::ZERO`] stays.
+    /// The index before this one, saturating at [`Index::ZERO`].
     pub fn previous(self) -> Index {
         Index(self.0.saturating_sub(1))
     }
 
-    /// The index `count` places later.
+    /// The index `count` entries later.
     pub fn plus(self, count: usize) -> Index {
         Index(self.0 + count as u64)
     }
 }
 
-/// The id of an entry: the epoch that appended it, and its place in the log. Ids are ordered by epoch, then
-/// by index. This is how elections compare logs (Raft §5.4.1). Two logs that have the same id also have the
-/// same entry there, and the same entries before it (log matching, Raft §5.3).
+/// The id of an entry: the epoch whose leader appended it, and its index. Ids are ordered by epoch, then by
+/// index. This is how elections compare logs (Raft §5.4.1). Two logs that have the same id also have the same
+/// entry there, and the same entries before it (log matching, Raft §5.3).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct EntryId {
     /// The epoch whose leader appended the entry.
     pub epoch: Epoch,
-    /// Its place in the log.
+    /// The entry's index in the log.
     pub index: Index,
 }
 
 impl EntryId {
-    /// The place before the first entry. An empty log, an empty store and an empty token are here.
+    /// The position before the first entry. An empty log, an empty store and an empty token have this
+    /// position.
     pub const ZERO: EntryId = EntryId {
         epoch: Epoch::ZERO,
         index: Index::ZERO,

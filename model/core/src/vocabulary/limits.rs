@@ -1,30 +1,31 @@
-//! How large requests may be. Client, router and node check the same [`RequestBody::check`].
+//! The size limits of requests. Client, router and node all enforce them with [`RequestBody::check`].
 
 use crate::{Bytes, Op, PARTITIONS, Partition, RequestBody, Transaction};
 use std::collections::BTreeSet;
 use std::fmt;
 
-/// How long a key may be.
+/// The maximum length of a key.
 pub const KEY_BYTES_MAX: usize = 1 << 10;
 
-/// How long a value may be. Larger ones would delay the heartbeats on the same connection.
+/// The maximum length of a value. Larger values would delay the heartbeats on the same connection.
 pub const VALUE_BYTES_MAX: usize = 1 << 20;
 
-/// How long the values may be that an entry extends, together. A short entry makes a long value. Without this bound,
-/// the entries of one message could fill a replica's memory.
+/// The maximum total length of the values that one entry extends. A short entry can produce a long value, so
+/// without this bound the entries of one message could fill a replica's memory.
 pub const EXTENDED_BYTES_MAX: usize = 64 << 10;
 
 /// How many changes a transaction may have, and how many conditions.
 pub const TRANSACTION_PARTS_MAX: usize = 1000;
 
-/// How large a transaction may be, by [`Transaction::bytes`](crate::Transaction::bytes). One condition on
-/// each key that it changes does not count. So any single change fits, also under a condition.
+/// The maximum size of a transaction, as measured by [`Transaction::bytes`](crate::Transaction::bytes). One
+/// condition on each changed key does not count. So any single change fits, even with a condition.
 pub const TRANSACTION_BYTES_MAX: usize = KEY_BYTES_MAX + VALUE_BYTES_MAX + PART_OVERHEAD_BYTES;
 
-/// What a part of a transaction takes beside its key and value, at most.
+/// The maximum encoded size of a condition or change, without its key and value.
 pub(crate) const PART_OVERHEAD_BYTES: usize = 32;
 
-/// What `parts` parts of a transaction count of [`TRANSACTION_BYTES_MAX`], if `words` are their keys and values.
+/// The size that `parts` conditions or changes count towards [`TRANSACTION_BYTES_MAX`]. `words` are their
+/// keys and values.
 pub fn transaction_bytes<'a>(parts: usize, words: impl IntoIterator<Item = &'a Bytes>) -> usize {
     let words = words.into_iter().map(|word| word.len());
     parts * PART_OVERHEAD_BYTES + words.sum::<usize>()
@@ -42,20 +43,21 @@ pub const TTL_MS_MAX: u64 = 10 * 366 * 24 * 60 * 60 * 1000;
 /// How many keys a page of a scan may have.
 pub const SCAN_KEYS_MAX: u32 = 1024;
 
-/// How many bytes of keys and values a page of a scan may have, but at least one key.
+/// The maximum size of the keys and values in a page of a scan. A larger key with its value gets a page of
+/// its own.
 pub const SCAN_BYTES_MAX: u32 = 256 << 10;
 
 /// How many keys one read may name.
 pub const READ_KEYS_MAX: usize = 8 << 10;
 
-/// How many bytes those keys may have together, and how many their values.
+/// The maximum total length of the keys of one read. The same limit applies to their values.
 pub const READ_BYTES_MAX: usize = 1 << 20;
 
 const _: () = assert!(
     READ_KEYS_MAX * PART_OVERHEAD_BYTES + READ_BYTES_MAX + REQUEST_OVERHEAD_BYTES <= REQUEST_BYTES_MAX
 );
 
-/// Why a request is refused for good. Nothing was done. Do not send it again as it is.
+/// Why a request is permanently refused. Nothing was executed. Do not send the same request again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum InvalidRequest {
     /// There is no such partition.
@@ -90,19 +92,19 @@ pub enum InvalidRequest {
         /// The number of bytes.
         bytes: u32,
     },
-    /// A scan continues after a key that does not have its prefix: the cursor is of another scan.
+    /// A scan continues after a key that does not have its prefix: the cursor belongs to another scan.
     OutsidePrefix,
     /// A read names too many keys, or they are too long together.
     Keys {
         /// The number of keys.
         keys: usize,
-        /// Their length together.
+        /// The total length of the keys.
         bytes: usize,
     },
 }
 
 impl RequestBody {
-    /// Whether it can ever be executed in `partition`.
+    /// Checks that the request is within the limits, and that all its keys belong to `partition`.
     pub fn check(&self, partition: Partition) -> Result<(), InvalidRequest> {
         if partition.0 >= PARTITIONS {
             return Err(InvalidRequest::NoSuchPartition(partition));
@@ -118,10 +120,11 @@ impl RequestBody {
         }
     }
 
-    /// As [`RequestBody::check`], but its keys may be in any partitions.
+    /// As [`RequestBody::check`], but the request's keys may be in any partitions.
     pub fn check_limits(&self) -> Result<(), InvalidRequest> {
         if let Some(transaction) = self.transaction() {
-            let (ops, conditions) = (transaction.ops.len(), transaction.conditions.len());
+            let ops = transaction.ops.len();
+            let conditions = transaction.conditions.len();
             if ops + conditions == 0 || ops.max(conditions) > TRANSACTION_PARTS_MAX {
                 return Err(InvalidRequest::Parts { ops, conditions });
             }
@@ -136,7 +139,8 @@ impl RequestBody {
         }
         self.keys().try_for_each(check_key)?;
         if let RequestBody::Scan { scan, .. } = self {
-            let (keys, bytes) = (scan.keys_max, scan.bytes_max);
+            let keys = scan.keys_max;
+            let bytes = scan.bytes_max;
             if !(1..=SCAN_KEYS_MAX).contains(&keys) || bytes > SCAN_BYTES_MAX {
                 return Err(InvalidRequest::Page { keys, bytes });
             }

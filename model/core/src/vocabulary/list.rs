@@ -1,12 +1,12 @@
-//! Lists that come from outside. An element of two bytes may take a hundred in memory, so reading one ends as
-//! soon as it has too many.
+//! Bounded decoding of untrusted lists. An element of two bytes may take a hundred in memory, so decoding
+//! stops as soon as a list has too many elements.
 
 use serde::de::{Error, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use std::fmt;
 use std::marker::PhantomData;
 
-/// For how many elements memory is allocated before they are read.
+/// The maximum number of elements for which memory is allocated before they are decoded.
 const PREALLOCATED_MAX: usize = 64;
 
 /// Reads a list of at most `count_max` elements.

@@ -1,4 +1,4 @@
-//! Who belongs to a partition's group, and which of them are a quorum. Nothing else counts replicas.
+//! The members of a partition's group, and their quorums. No other module counts replicas.
 
 use crate::{Bytes, Index, NodeId, REPLICAS};
 use serde::{Deserialize, Serialize};
@@ -10,7 +10,7 @@ pub const QUORUM: usize = REPLICAS / 2 + 1;
 /// The three replicas of a partition, and the node that is about to replace one of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Members {
-    /// In ascending order. During a move they are the *old group*.
+    /// The replicas, in ascending order. During a move they are the *old group*.
     pub replicas: [NodeId; REPLICAS],
     /// The move in progress.
     pub moving: Option<Move>,
@@ -23,11 +23,13 @@ pub struct Move {
     pub from: NodeId,
     /// The *joining replica*.
     pub to: NodeId,
-    /// Whether old and new group decide together. Before that, the joining replica only catches up.
+    /// Whether the old and the new group decide together (joint consensus). Before that, the joining replica
+    /// only catches up.
     pub is_joint: bool,
 }
 
-/// What an entry says about the group. It is in force from the moment when it is in a log, committed or not.
+/// A group's configuration, as an entry stores it. The configuration is in force as soon as that entry is in
+/// a log, committed or not.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Group {
     /// The index of that entry. Of two committed groups, the later one has the higher index.
@@ -40,7 +42,7 @@ pub struct Group {
 }
 
 impl Members {
-    /// These three, and no move.
+    /// A group of these three replicas, with no move in progress.
     pub fn new(mut replicas: [NodeId; REPLICAS]) -> Members {
         replicas.sort();
         Members {
@@ -109,8 +111,8 @@ impl Members {
         self.ranked(of)[QUORUM - 1]
     }
 
-    /// Whether the replicas are in order, and a move leads from one of them to another node. Bytes from outside may break
-    /// that.
+    /// Whether the replicas are in ascending order, and any move leads from one of them to a node outside the
+    /// group. Untrusted bytes may violate this.
     pub fn is_valid(self) -> bool {
         let leads_out =
             |moving: Move| self.replicas.contains(&moving.from) && !self.replicas.contains(&moving.to);
@@ -142,7 +144,7 @@ impl Group {
         [self.at.0].into_iter().chain(words).collect()
     }
 
-    /// The valid group that has these numbers, if there is one.
+    /// Decodes the result of `to_words`. `None` if `words` encode no valid group.
     pub(crate) fn from_words(words: &[u64]) -> Option<Group> {
         let [at, members, note @ ..] = words else {
             return None;

@@ -3,8 +3,8 @@
 use crate::{Entries, EntryId, Epoch, Index, Members, PeerClaim, Snapshot};
 use std::fmt;
 
-/// A message between two replicas of a partition. A receiver in a later epoch ignores it. The sender learns
-/// of that epoch from its leader.
+/// A message between two replicas of a partition. A receiver in a later epoch ignores it, with the exceptions
+/// of [`Message::is_stale`]. The sender learns of that epoch from the epoch's leader.
 ///
 /// # Adding a message
 ///
@@ -29,15 +29,15 @@ use std::fmt;
 /// 8. Add its row to the table of messages in `specs/protocol.md`, and run `.ci/regenerate`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Message {
-    /// A candidate asks for a vote in `epoch` (Raft §5.2). It is held until the candidate's own vote is
-    /// synced, and so its whole log.
+    /// A candidate asks for a vote in `epoch` (Raft §5.2). The request is held until the candidate's own vote
+    /// is synced, and with it the candidate's whole log.
     RequestVote {
         /// The epoch of the election.
         epoch: Epoch,
-        /// The candidate's last entry. It says how fresh its log is.
+        /// The candidate's last entry, which shows how fresh its log is.
         last: EntryId,
     },
-    /// A vote for the receiver in `epoch`. It is durable.
+    /// A vote for the receiver in `epoch`. The sender has synced the vote.
     Vote {
         /// The epoch of the election.
         epoch: Epoch,
@@ -52,8 +52,8 @@ pub enum Message {
         commit: Index,
         /// The entries that follow `prev`.
         entries: Entries,
-        /// How far the leader's own disk has its log. The receiver records it as the leader's claim. Only
-        /// sent with `Limits::recall_attempts`.
+        /// The index up to which the leader has synced its own log. The receiver records this as the leader's
+        /// claim. Zero if `Limits::recall_attempts` is 0.
         durable: Index,
     },
     /// The sender's log is durable and equal to the leader's up to `matched`.
@@ -67,7 +67,7 @@ pub enum Message {
     Rejected {
         /// The epoch of the append.
         epoch: Epoch,
-        /// The index of `prev`. It names the append that this answers.
+        /// The index of the append's `prev`. It identifies the rejected append.
         prev: Index,
         /// The sender's last entry at which the logs may agree.
         hint: EntryId,
@@ -76,12 +76,12 @@ pub enum Message {
     PreVote {
         /// The sender's epoch. Etcd names the next epoch, and exempts these messages from the rule of epochs.
         epoch: Epoch,
-        /// The sender's last entry. It says how fresh its log is.
+        /// The sender's last entry, which shows how fresh its log is.
         last: EntryId,
     },
     /// The sender hears no leader either, and would vote for the receiver.
     PreVoted {
-        /// The epoch of the question.
+        /// The epoch of the `PreVote` that this answers.
         epoch: Epoch,
     },
     /// The leader of `epoch` has dropped entries that the receiver needs, and sends a snapshot (Raft §7). The
@@ -89,7 +89,7 @@ pub enum Message {
     Snapshot {
         /// The leader's epoch.
         epoch: Epoch,
-        /// What the leader has applied.
+        /// The state that the leader has applied.
         snapshot: Snapshot,
     },
     /// The leader of `epoch` asks whether it still leads: a round of ReadIndex.
@@ -137,7 +137,7 @@ pub enum Message {
         /// The sender's epoch.
         epoch: Epoch,
     },
-    /// What the receiver had promised to the sender.
+    /// The answer to `Restarted`: what the receiver had promised to the sender.
     Promised {
         /// The sender's epoch.
         epoch: Epoch,
@@ -155,7 +155,7 @@ pub enum Message {
         claim: PeerClaim,
         /// The last entry of the sender's log.
         last: EntryId,
-        /// The members, by that log.
+        /// The members, according to the sender's log.
         members: Members,
     },
     /// The receiver has asked for a vote or a pre-vote, and is no member (see `removal.rs`).
@@ -167,11 +167,12 @@ pub enum Message {
         /// The members as of that entry.
         members: Members,
     },
-    /// `Vote`, with the log that it is for. It is sent after [`StartFact::NameVotes`](crate::StartFact::NameVotes).
+    /// A `Vote` that names the candidate's last entry. A replica sends this form after
+    /// [`StartFact::NameVotes`](crate::StartFact::NameVotes).
     VoteFor {
         /// The epoch of the election.
         epoch: Epoch,
-        /// The last entry that the request has named.
+        /// The last entry that the vote request has named.
         last: EntryId,
     },
 }
@@ -188,7 +189,7 @@ pub enum MessageClass {
     Acknowledgement,
     /// A restarted replica asks what it had promised.
     Question,
-    /// The answer to such a question. It is valid only for the incarnation that has asked.
+    /// A peer answers a `Question`. The answer is valid only for the incarnation that has asked.
     Answer,
     /// None of these.
     Other,
@@ -215,17 +216,17 @@ impl Message {
         }
     }
 
-    /// Whether a restarted replica asks by this message what it had promised.
+    /// Whether this message is a restarted replica's question about what it had promised.
     pub fn is_question(&self) -> bool {
         self.class() == MessageClass::Question
     }
 
-    /// Whether this message answers such a question.
+    /// Whether this message answers a restarted replica's question about what it had promised.
     pub fn is_answer(&self) -> bool {
         self.class() == MessageClass::Answer
     }
 
-    /// The epoch in which it was sent.
+    /// The sender's epoch when it sent the message.
     pub fn epoch(&self) -> Epoch {
         match self {
             Message::RequestVote { epoch, .. }

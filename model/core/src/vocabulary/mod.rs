@@ -1,4 +1,4 @@
-//! The words that replicas, clients and disks share.
+//! The types that replicas, clients and disks share.
 //!
 //! - `ids.rs`: nodes, partitions, epochs, indexes, entry ids
 //! - `entry.rs`, `transaction.rs`: what a log holds, and the changes of an entry
@@ -7,7 +7,7 @@
 //! - `request.rs`, `reply.rs`: what clients ask, and the replies
 //! - `effect.rs`: what goes into a step, and what comes out
 //! - `members.rs`: who belongs to a group, and what a quorum is
-//! - `config.rs`: a replica's place in its group, and its limits
+//! - `config.rs`: a replica's id, peers and limits
 //! - `slots.rs`: which partition a key is in
 //! - `bytes.rs`, `pairs.rs`, `list.rs`: keys and values, maps in text formats, and lists from outside
 

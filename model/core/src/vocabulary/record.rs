@@ -9,9 +9,10 @@ use serde::{Deserialize, Serialize};
 pub struct HardState {
     /// The highest epoch seen.
     pub epoch: Epoch,
-    /// The candidate that got this replica's vote in it. A learner that is promoted records its leader here.
+    /// The candidate that got this replica's vote in `epoch`. A learner that is promoted records its leader
+    /// here.
     pub vote: Option<NodeId>,
-    /// Whether it is a voter or a learner.
+    /// Whether the replica is a voter or a learner.
     pub membership: Membership,
 }
 
@@ -35,7 +36,7 @@ pub enum Membership {
 }
 
 impl Membership {
-    /// Whether its votes and copies count.
+    /// Whether the replica's votes and copies count.
     pub fn is_voter(self) -> bool {
         match self {
             Membership::Original | Membership::Rebuilt { .. } => true,
@@ -47,9 +48,9 @@ impl Membership {
 /// A new end of the log. It truncates what followed `after`, and appends `entries`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Tail {
-    /// The last index that stays.
+    /// The last index that the log keeps.
     pub after: Index,
-    /// The entries that follow it; never empty.
+    /// The entries that follow `after`; never empty.
     pub entries: Entries,
 }
 
@@ -70,14 +71,14 @@ pub enum Base {
     Installed(Snapshot),
 }
 
-/// Everything that one step makes durable. After a crash, all of it is there or nothing.
+/// Everything that one step makes durable. A record is atomic: a crash keeps all of it or nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Record {
     /// The new epoch and vote, if they changed.
     pub hard: Option<HardState>,
     /// The new end of the log, if it changed.
     pub tail: Option<Tail>,
-    /// The new beginning of the log, if it changed; never together with its end.
+    /// The new beginning of the log, if it changed. A record never has both `base` and `tail`.
     pub base: Option<Base>,
 }
 

@@ -1,4 +1,4 @@
-//! What a replica answers.
+//! The replies of a replica to its clients.
 
 use crate::limits::transaction_bytes;
 use crate::reads::keys::one_per_key;
@@ -15,14 +15,14 @@ pub enum Reply {
         at: EntryId,
         /// On how many replicas the entry is known to be durable.
         copies: u8,
-        /// What it did.
+        /// What the write did.
         outcome: Outcome,
     },
     /// The answer to a read.
     Value {
         /// The key's value; `None` if the key does not exist.
         value: Option<Bytes>,
-        /// The entry that last changed the key: a condition names it. `None` if the key does not exist.
+        /// The entry that last changed the key, for use in a condition. `None` if the key does not exist.
         version: Option<EntryId>,
         /// When the key expires, in milliseconds since the Unix epoch; `None` if it does not.
         expires_ms: Option<u64>,
@@ -38,13 +38,13 @@ pub enum Reply {
         /// The write's entry.
         at: EntryId,
     },
-    /// What became of an entry.
+    /// The fate of an entry: committed, truncated or unknown.
     Fate {
         /// The entry.
         at: EntryId,
-        /// Its fate, as far as this replica knows.
+        /// The entry's fate, as far as this replica knows.
         fate: Fate,
-        /// What the entry was to do, if it is truncated and this replica has it in quarantine.
+        /// The entry's payload, if the entry is truncated and this replica has it in quarantine.
         lost: Option<Payload>,
     },
     /// The partition has forgotten the client, or the client has said that it is done with this write. The
@@ -60,21 +60,22 @@ pub enum Reply {
         /// The last entry of the state that was read.
         at: EntryId,
         /// How many entries this replica's log holds beyond that state, committed or not. There may be more
-        /// that it has not received.
+        /// that the replica has not received.
         lag: u64,
-        /// The leader that it follows, or itself. `None` if it knows none: it may be cut off.
+        /// The leader that the replica follows, or the replica itself if it leads. `None` if it knows no
+        /// leader, and so may be cut off.
         leader: Option<NodeId>,
     },
     /// The entry has not reached the level, as far as this leader knows. Ask again after a pause.
     NotYet {
         /// The entry.
         at: EntryId,
-        /// On how many replicas it is known to be durable.
+        /// The number of replicas on which the entry is known to be durable.
         copies: u8,
     },
     /// One page of a scan.
     Page {
-        /// Its keys.
+        /// The keys and values of the page.
         page: ScanPage,
         /// The last entry of the state that was read. The session advances to it.
         at: EntryId,
@@ -83,7 +84,7 @@ pub enum Reply {
     Refused(Refusal),
     /// The answer to a read of several keys.
     Values {
-        /// What each key has, in the request's order. Empty if the values take more than
+        /// The value and version of each key, in the request's order. Empty if the values take more than
         /// [`READ_BYTES_MAX`](crate::limits::READ_BYTES_MAX): the client then reads the keys one by one.
         #[serde(deserialize_with = "one_per_key")]
         found: Vec<Option<Found>>,
@@ -92,8 +93,8 @@ pub enum Reply {
     },
 }
 
-/// Why a request was not executed. The last four reasons come from the server around the protocol, and the
-/// others from the protocol.
+/// Why a request was not executed. The last three reasons come from the server around the protocol. `Damaged`
+/// may come from either, and the others come from the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Refusal {
     /// Only the leader can answer. Ask it.
@@ -105,7 +106,7 @@ pub enum Refusal {
     NotServing,
     /// This replica has not applied what the session has seen, or is being rebuilt. Wait, or ask another one.
     NotCaughtUp {
-        /// How far it has applied.
+        /// The last entry that the replica has applied.
         applied: EntryId,
     },
     /// Too many requests wait. Try again after a pause.
@@ -115,8 +116,8 @@ pub enum Refusal {
         /// The next leader.
         to: NodeId,
     },
-    /// The client has [`WRITES_IN_FLIGHT_MAX`](crate::WRITES_IN_FLIGHT_MAX) writes that it is not done with.
-    /// Wait for their replies.
+    /// The client has [`WRITES_IN_FLIGHT_MAX`](crate::WRITES_IN_FLIGHT_MAX) unfinished writes. Wait for their
+    /// replies.
     TooManyInFlight,
     /// The replica cannot read its data, or cannot trust it. Ask another one. A client gets this as `Busy`, because wire
     /// version 15 has no such refusal.
@@ -128,7 +129,7 @@ pub enum Refusal {
     TooManyTtlKeys,
     /// The node does not hold the partition. Ask those that do, and check the configuration.
     WrongNode {
-        /// The nodes that hold it.
+        /// The nodes that hold the partition.
         replicas: [NodeId; REPLICAS],
     },
 }
@@ -140,7 +141,7 @@ pub struct LostRange {
     pub epoch: Epoch,
     /// The first index.
     pub first: Index,
-    /// The last index: the one that was asked about.
+    /// The last index, which is that of the entry that the client asked about.
     pub last: Index,
 }
 
@@ -152,7 +153,7 @@ impl LostRange {
 }
 
 impl Reply {
-    /// The answer to a read of `key` in `store`, whose state is that of `at`.
+    /// The answer to a read of `key` from `store`, which has applied the log up to `at`.
     pub fn value(store: &impl Store, key: &Bytes, at: EntryId) -> Reply {
         let found = match store.try_get(key) {
             Ok(found) => found,
@@ -167,7 +168,7 @@ impl Reply {
         }
     }
 
-    /// How many bytes of keys and values it carries. The rest of a reply is small.
+    /// How many bytes of keys and values the reply carries. The rest of a reply is small.
     pub fn bytes(&self) -> usize {
         match self {
             Reply::Value { value, .. } | Reply::StaleValue { value, .. } => {

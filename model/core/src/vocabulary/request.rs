@@ -1,5 +1,5 @@
-//! What a client asks of a partition. The same type goes from the client through the router to the replica,
-//! and back comes a [`Reply`](crate::Reply).
+//! The requests of a client to a partition. The same type goes from the client through the router to the
+//! replica, which answers with a [`Reply`](crate::Reply).
 
 use crate::reads::keys::one_per_key;
 use crate::vocabulary::limits;
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::slice;
 
-/// When a write is acknowledged. The client chooses it for each write. It is never downgraded.
+/// When a write is acknowledged. The client chooses the level for each write, and no node lowers it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum AckLevel {
     /// Durable on the leader. The write survives a restart of the leader, but a failover may truncate it:
@@ -37,9 +37,9 @@ impl AckLevel {
 /// One request, as a replica gets it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Request {
-    /// Its number. The reply carries the same.
+    /// The request's id. The reply carries the same id.
     pub id: RequestId,
-    /// What is asked.
+    /// What the client asks for.
     pub body: RequestBody,
 }
 
@@ -50,10 +50,10 @@ pub enum RequestBody {
     Write {
         /// The change.
         op: Op,
-        /// When to acknowledge it.
+        /// When to acknowledge the write.
         level: AckLevel,
     },
-    /// Read a key in a session. Any replica answers that has applied what the session has seen.
+    /// Read a key in a session. Any replica may answer, if it has applied what the session has seen.
     Read {
         /// The key.
         key: Bytes,
@@ -65,10 +65,10 @@ pub enum RequestBody {
     Transact {
         /// The conditions and changes.
         transaction: Transaction,
-        /// When to acknowledge it.
+        /// When to acknowledge the transaction.
         level: AckLevel,
     },
-    /// Ask what became of an entry. Any replica answers what it knows.
+    /// Ask for the fate of an entry. Any replica answers, as far as it knows.
     Fate {
         /// The entry.
         at: EntryId,
@@ -87,7 +87,7 @@ pub enum RequestBody {
     Idempotent {
         /// The changes, with the client's id and the sequence number.
         write: IdempotentWrite,
-        /// When to acknowledge them.
+        /// When to acknowledge the write.
         level: AckLevel,
     },
     /// Read a key in whatever state the replica has, however old. Any voter answers, and says how old the
@@ -104,15 +104,16 @@ pub enum RequestBody {
         /// The level.
         level: AckLevel,
     },
-    /// Read one page of the keys with a common prefix. Any replica answers that has applied what the session
-    /// has seen.
+    /// Read one page of the keys with a common prefix. Any replica may answer, if it has applied what the
+    /// session has seen.
     Scan {
-        /// Which keys.
+        /// The prefix, start and size of the page.
         scan: Scan,
         /// The newest entry of this partition that the session has seen.
         seen: EntryId,
     },
-    /// As `Read`, for several keys of one state. A node of 0.9.0 cannot decode it.
+    /// As `Read`, for several keys, which are all read from the same state. A node of 0.9.0 cannot decode
+    /// this request.
     ReadKeys {
         /// The keys.
         #[serde(deserialize_with = "one_per_key")]
@@ -123,7 +124,7 @@ pub enum RequestBody {
 }
 
 impl RequestBody {
-    /// The changes that it asks for.
+    /// The changes that the request asks for.
     pub fn ops(&self) -> &[Op] {
         match self {
             RequestBody::Write { op, .. } => slice::from_ref(op),
@@ -148,7 +149,7 @@ impl RequestBody {
         }
     }
 
-    /// The transaction that it asks for, if it is one.
+    /// The request's transaction, if it has one.
     pub fn transaction(&self) -> Option<&Transaction> {
         match self {
             RequestBody::Transact { transaction, .. } => Some(transaction),
@@ -165,7 +166,7 @@ impl RequestBody {
         }
     }
 
-    /// Every key that it names.
+    /// Every key that the request names.
     pub fn keys(&self) -> impl Iterator<Item = &Bytes> {
         let keys = match self {
             RequestBody::Write { op, .. } => slice::from_ref(op.key()),
@@ -184,8 +185,8 @@ impl RequestBody {
             .chain(self.transaction().into_iter().flat_map(Transaction::keys))
     }
 
-    /// A bound on its encoded size, and on that of the entry that it becomes. No valid request has more than
-    /// [`REQUEST_BYTES_MAX`](crate::limits::REQUEST_BYTES_MAX).
+    /// An upper bound on the encoded size of the request, and of the entry that it becomes. No valid request
+    /// has more than [`REQUEST_BYTES_MAX`](crate::limits::REQUEST_BYTES_MAX).
     pub fn bytes(&self) -> usize {
         let content = match (self, self.transaction()) {
             (RequestBody::ReadKeys { keys, .. }, _) => limits::transaction_bytes(keys.len(), keys),
@@ -198,7 +199,7 @@ impl RequestBody {
         limits::REQUEST_OVERHEAD_BYTES + content
     }
 
-    /// When it is to be acknowledged, if it is a write.
+    /// The level at which the request is acknowledged, if it is a write.
     pub fn write_level(&self) -> Option<AckLevel> {
         match self {
             RequestBody::Write { level, .. }
@@ -215,7 +216,7 @@ impl RequestBody {
         }
     }
 
-    /// The newest entry that the session has seen, if it is a session's read.
+    /// The newest entry that the session has seen, if the request is a session read.
     pub fn seen(&self) -> Option<EntryId> {
         match self {
             RequestBody::Read { seen, .. }
@@ -232,7 +233,7 @@ impl RequestBody {
         }
     }
 
-    /// Whether only the leader can answer it.
+    /// Whether only the leader can answer the request.
     pub fn needs_leader(&self) -> bool {
         match self {
             RequestBody::Write { .. }
@@ -249,8 +250,9 @@ impl RequestBody {
         }
     }
 
-    /// Whether it may be sent again when it is unknown whether it was executed. A write may not, unless it
-    /// is idempotent: a second copy could overwrite what another client wrote in between.
+    /// Whether a client may send the request again without knowing whether it was executed. A write may be
+    /// repeated only if it is idempotent, because a second copy could overwrite what another client wrote in
+    /// between.
     pub fn is_repeatable(&self) -> bool {
         match self {
             RequestBody::Write { .. } | RequestBody::Transact { .. } => false,
@@ -302,7 +304,7 @@ impl fmt::Display for RequestBody {
     }
 }
 
-/// What a session has seen, if anything.
+/// Displays what a session has seen, if anything.
 struct SeenText(EntryId);
 
 impl fmt::Display for SeenText {

@@ -1,7 +1,8 @@
-//! Where keys lie: the 16,384 hash slots of Redis Cluster, of which each partition has a range.
+//! Maps keys to partitions. A key has one of the 16,384 hash slots of Redis Cluster, and each partition has a
+//! range of slots.
 //!
-//! So clients of Redis Cluster can compute the place of a key, and people can keep keys together as they know
-//! it: of `{user:7}:cart` only the part between the braces counts, the *hash tag*.
+//! So clients of Redis Cluster can compute a key's slot, and users can keep keys together in the usual way:
+//! in `{user:7}:cart`, only the *hash tag* between the braces is hashed.
 
 use crate::{PARTITIONS, Partition};
 use std::ops::Range;
@@ -9,8 +10,8 @@ use std::ops::Range;
 /// How many slots there are.
 pub const SLOTS: u16 = 1 << 14;
 
-/// The slot of `key`: the CRC-16 (XMODEM) of its hash tag, or of all of it if it has none. This is part of the
-/// storage format: stored keys would not be found by another function.
+/// The slot of `key`: the CRC-16 (XMODEM) of its hash tag, or of the whole key if it has no tag. This
+/// function is part of the storage format: with another one, stored keys would not be found.
 pub fn slot_of_key(key: &[u8]) -> u16 {
     let crc = hash_tag(key).iter().fold(0_u16, |crc, byte| {
         (crc << 8) ^ CRC_OF_BYTE[usize::from(crc.to_be_bytes()[0] ^ byte)]
@@ -35,7 +36,7 @@ impl Partition {
     }
 }
 
-/// What is between the first `{` and the next `}`, unless that is nothing. Otherwise the whole key.
+/// The bytes between the first `{` and the next `}`. The whole key if there are none.
 fn hash_tag(key: &[u8]) -> &[u8] {
     let position = |bytes: &[u8], wanted| bytes.iter().position(|byte| *byte == wanted);
     let rest = position(key, b'{').map(|open| &key[open + 1..]);

@@ -12,7 +12,7 @@ pub struct StoreData {
     pub data: BTreeMap<Bytes, Versioned>,
     /// The client table. Without it, a retry would apply its write again.
     pub clients: ClientTable,
-    /// When which key expires.
+    /// The deadlines of the keys that expire.
     pub deadlines: Deadlines,
     /// The latest time in the applied entries, in milliseconds since the Unix epoch.
     pub clock_ms: u64,
@@ -20,7 +20,7 @@ pub struct StoreData {
 
 /// The data of a snapshot.
 ///
-/// The data may be larger than a message, and than memory. The protocol needs only that the data arrives
+/// The data may be larger than a message, and than memory. The protocol requires only that the data arrives
 /// whole or not at all. So a server first copies the data from one store's disk to the other's, and the
 /// message has the number of the copy.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -52,7 +52,7 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
-    /// The last entry that it includes.
+    /// The last entry that the snapshot includes.
     pub fn last(&self) -> EntryId {
         self.epoch_history.last()
     }

@@ -1,4 +1,4 @@
-//! Several changes as one entry: all of them or none, and only if its conditions hold.
+//! Transactions: several changes in one entry, which are applied atomically and only if the conditions hold.
 //!
 //! ```text
 //!   client             leader              log            each replica, when it applies e1:9
@@ -15,9 +15,9 @@ use crate::{Absence, Bytes, EntryId, Op, bounded_list};
 use serde::{Deserialize, Deserializer, Serialize};
 use std::fmt;
 
-/// A value with its *version*: the entry that wrote it. An entry id names one entry for good, even across
-/// truncations, where an index does not. A key that does not exist has no version; a delete leaves none
-/// behind.
+/// A value with its *version*: the id of the entry that wrote it. An entry id identifies one entry for ever,
+/// even across truncations, which an index does not. A key that does not exist has no version, and a delete
+/// leaves none behind.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Versioned {
     /// The value.
@@ -31,7 +31,7 @@ pub struct Versioned {
 pub struct Condition {
     /// The key.
     pub key: Bytes,
-    /// The version that it must have; `None` if the key must not exist. With the id of an
+    /// The version that the key must have; `None` if the key must not exist. With the id of an
     /// [`Absence`](crate::Absence), the key must not have existed since it was read.
     pub version: Option<EntryId>,
 }
@@ -39,7 +39,7 @@ pub struct Condition {
 /// Changes that are applied together, if all conditions hold just before. All keys are of one partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Transaction {
-    /// What must hold.
+    /// The conditions, which must all hold.
     #[serde(deserialize_with = "parts")]
     pub conditions: Vec<Condition>,
     /// The changes, in order. They are one entry, so all keys get the same version.
@@ -58,20 +58,21 @@ fn parts<'de, T: Deserialize<'de>, D: Deserializer<'de>>(deserializer: D) -> Res
 }
 
 impl Transaction {
-    /// Every key that it names.
+    /// Every key that the transaction names.
     pub fn keys(&self) -> impl Iterator<Item = &Bytes> {
         let of_conditions = self.conditions.iter().map(|condition| &condition.key);
         of_conditions.chain(self.ops.iter().map(Op::key))
     }
 
-    /// A bound on its encoded size: keys and values, and room for versions, tags and lengths.
+    /// An upper bound on the transaction's encoded size: keys and values, and room for versions, tags and
+    /// lengths.
     pub fn bytes(&self) -> usize {
         let conditions = self.conditions.iter().map(|condition| condition.key.len());
         let parts = conditions.chain(self.ops.iter().map(Op::bytes));
         parts.map(|bytes| limits::PART_OVERHEAD_BYTES + bytes).sum()
     }
 
-    /// Whether its outcome is known only once it is applied.
+    /// Whether the transaction's outcome is known only once it is applied.
     pub fn is_decided_when_applied(&self) -> bool {
         !self.conditions.is_empty() || self.ops.iter().any(Op::is_decided_when_applied)
     }
@@ -113,16 +114,16 @@ impl fmt::Display for Transaction {
     }
 }
 
-/// What applying a write did.
+/// The result of applying a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Outcome {
     /// The write made all its changes.
     Done,
     /// The write changed nothing, because a condition did not hold.
     Conflict {
-        /// The place of the first condition that did not hold.
+        /// The position of the first failed condition in the transaction.
         condition: u32,
-        /// The version that its key has instead; `None` if the key does not exist.
+        /// The actual version of that condition's key; `None` if the key does not exist.
         version: Option<EntryId>,
     },
     /// The write made all its changes. The last of them that has a result is an increment.
@@ -132,23 +133,23 @@ pub enum Outcome {
     },
     /// The write made all its changes. The last of them that has a result is an extension.
     Extended {
-        /// How many bytes the value has then.
+        /// The length of the value after that extension, in bytes.
         length: u64,
     },
     /// The write changed nothing, because a key to increment holds no decimal number in the range of `i64`.
     NotANumber {
-        /// The place of the increment.
+        /// The position of the increment among the write's changes.
         op: u32,
     },
     /// The write changed nothing, because the sum of an increment is out of the range of `i64`.
     Overflow {
-        /// The place of the increment.
+        /// The position of the increment among the write's changes.
         op: u32,
     },
     /// The write changed nothing, because the extended values would be longer than
     /// [`EXTENDED_BYTES_MAX`](crate::limits::EXTENDED_BYTES_MAX).
     TooLong {
-        /// The place of the extension.
+        /// The position of the extension among the write's changes.
         op: u32,
     },
 }
