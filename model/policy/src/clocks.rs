@@ -8,24 +8,25 @@
 //! The log and backups keep a wrong time that the cluster once had. Nodes ignore such a time if it is more
 //! than two seconds ahead of their clocks.
 
-/// What another clock has shown at some moment between a question and its answer.
+/// A reading of another process's clock, taken at some moment between a question and its answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClockReading {
     /// When the question left, by the steady clock, in milliseconds.
     pub asked_ms: u64,
     /// When the answer came, by the same clock.
     pub answered_ms: u64,
-    /// Since the Unix epoch.
+    /// The time that the other clock showed, in milliseconds since the Unix epoch.
     pub unix_ms: u64,
 }
 
-/// Two correct clocks drift apart by at most one part in so many.
+/// Two correct clocks drift apart by at most the elapsed time divided by this number.
 const DRIFT_DIVISOR: u64 = 1000;
-/// What rounding to milliseconds can add up to.
+/// The largest error that rounding to milliseconds can cause.
 const ROUNDING_MS: u64 = 2;
 
 impl ClockReading {
-    /// The least and the most that the clock shows at `steady_ms`.
+    /// The earliest and the latest time that the other clock can show when the steady clock shows
+    /// `steady_ms`.
     fn interval(&self, steady_ms: u64) -> (u64, u64) {
         let [least, most] = [self.answered_ms, self.asked_ms].map(|then| steady_ms.saturating_sub(then));
         let error = most / DRIFT_DIVISOR + ROUNDING_MS;
@@ -59,8 +60,8 @@ impl AgreedTime {
             ends.sort_unstable();
             ends
         };
-        // The time of the clock at position `before` when all are sorted. A clock whose interval contains the
-        // own time counts as equal to it.
+        // The time of the clock at position `before` when all are sorted. A clock whose interval contains
+        // `own_ms` counts as showing `own_ms`.
         let clock = |before: usize| match () {
             () if behind > before => sorted(|(_, most)| most)[before],
             () if ahead > others.len() - before => sorted(|(least, _)| least)[before - 1],

@@ -1,8 +1,9 @@
 //! Timeouts that adapt to slow disks and links.
 //!
-//! A vote and an acknowledgement wait for a sync. If that takes longer than the timeouts, each candidate gives up before its votes
-//! arrive, and each transfer before its target is ready. So the timeouts grow with what the *fastest quorum* needs. One slow
-//! replica of three changes nothing. Heartbeats wait for no disk, so a dead leader is noticed as soon as on fast disks.
+//! A vote and an acknowledgement wait for a sync. If that takes longer than the timeouts, each candidate
+//! gives up before its votes arrive, and each transfer times out before its target is ready. So the timeouts
+//! grow with what the *fastest quorum* needs. One slow replica of three changes nothing. Heartbeats wait for
+//! no disk, so a dead leader is noticed as soon as on fast disks.
 //!
 //! Safety depends on none of this: a timer may fire at any moment, or never.
 
@@ -10,7 +11,7 @@ use crate::health::WriteTimes;
 use katakv_core::{Members, NodeId};
 use std::cmp::Reverse;
 
-/// A longer sync or round trip counts as this long, so that no timeout is endless.
+/// The cap on the duration of a sync or a round trip, in microseconds, so that no timeout is endless.
 const DELAY_MAX: u64 = 5_000_000;
 
 /// How long the disk and the network delay the answers of a replica, or of a quorum. All times are in

@@ -1,5 +1,6 @@
-//! Which faults the model and the simulation explore together. The fault model has lost disks. Rollbacks are beyond it, and are
-//! explored as far as the safety net against them reaches.
+//! The combinations of faults that the model and the simulation explore. The fault model includes lost disks.
+//! Disk rollbacks are outside the fault model, and are explored only as far as the rollback check can catch
+//! them.
 
 use katakv_core::NodeId;
 
@@ -10,8 +11,9 @@ pub enum FaultClass {
     Restart,
     /// The replica does not answer a restarted peer before that peer stops waiting.
     Silence,
-    /// The replica has lost records, and knows that, or any peer's log shows it. The fault lasts until the replica is a voter
-    /// again, or no member. A replica that was not there at the bootstrap begins with this fault.
+    /// The replica has lost records. Either the replica knows that, or the log of any peer shows it. The
+    /// fault lasts until the replica is a voter again, or no member. A replica that was not there at the
+    /// bootstrap begins with this fault.
     LostDisk,
     /// A rollback: the replica has lost records, and only the memory of its peers shows that. The fault lasts
     /// from the first of these records until the replica has found out and synced that. From then on it is a
@@ -19,7 +21,8 @@ pub enum FaultClass {
     OldDisk,
 }
 
-/// Whether no write at level `quorum` is lost if both happen at the same time. Anything else may happen at any time.
+/// Whether every write at level `quorum` survives if the two faults overlap in time. Events outside these
+/// classes may happen at any time.
 pub fn survives((node, one): (NodeId, FaultClass), (other_node, other): (NodeId, FaultClass)) -> bool {
     use FaultClass::{LostDisk, OldDisk};
     node == other_node || !matches!((one, other), (OldDisk, _) | (_, OldDisk) | (LostDisk, LostDisk))

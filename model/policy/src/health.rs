@@ -1,9 +1,9 @@
 //! Whether a node is healthy enough to lead and to answer reads.
 //!
-//! A node that has died is replaced by an election. One that is *sick* still sends heartbeats, so nobody replaces it
-//! (Huang et al. 2017, *Gray Failure*). So each node examines itself five times a second, and tells its peers. A sick
-//! node gives its leaderships to a fit one, gets none back, and sends readers away. It still votes and acknowledges as
-//! well as it can.
+//! A node that has died is replaced by an election. A node that is *sick* still sends heartbeats, so nobody
+//! replaces it (Huang et al. 2017, *Gray Failure*). So each node examines itself five times a second, and
+//! tells its peers. A sick node gives its leaderships to a fit one, gets none back, and sends readers away.
+//! It still votes and acknowledges as well as it can.
 //!
 //! A disk is only sick *in comparison* with those of the peers. If all are slow, another leader would be no faster.
 //! Safety depends on none of this: a leader may step down at any moment.
@@ -15,21 +15,21 @@
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// What keeps a node from leading. The worst comes first.
+/// A fault that keeps a node from leading. The variants are ordered from worst to mildest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum HealthFault {
-    /// A write or sync of its log does not return.
+    /// A write or sync of the node's log does not return.
     LogHangs,
-    /// Its store takes in no changes.
+    /// The node's store accepts no changes.
     StoreHangs,
-    /// Its disk has less free space than the reserve.
+    /// The node's disk has less free space than the reserve.
     DiskIsFull,
-    /// Its log takes many times as long as those of its peers.
+    /// The node's log writes take many times as long as those of its peers.
     LogIsSlow,
 }
 
 impl HealthFault {
-    /// All of them.
+    /// All faults, the worst first.
     pub const ALL: &[HealthFault] = &[
         HealthFault::LogHangs,
         HealthFault::StoreHangs,
@@ -37,7 +37,7 @@ impl HealthFault {
         HealthFault::LogIsSlow,
     ];
 
-    /// Its name in metrics and in JSON.
+    /// The fault's name in metrics and in JSON.
     pub fn name(self) -> &'static str {
         match self {
             HealthFault::LogHangs => "log_hangs",
@@ -47,8 +47,8 @@ impl HealthFault {
         }
     }
 
-    /// After how many examinations in a row with a symptom the fault begins, and after how many without one
-    /// it is over. A single slow write may only mean that the whole process was paused.
+    /// Two counts of consecutive examinations: how many with a symptom begin the fault, and how many without
+    /// one end it. A single slow write may only mean that the whole process was paused.
     fn examinations(self) -> (u32, u32) {
         match self {
             HealthFault::LogHangs | HealthFault::StoreHangs => (2, 25),
@@ -80,14 +80,14 @@ pub struct WriteTimes {
     pub typical_us: Option<(u64, u64)>,
 }
 
-/// What a node measures of itself.
+/// A node's measurements of its own disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Vitals {
     /// How long the syncs of the log take.
     pub log: WriteTimes,
     /// How long the flushes of the store take.
     pub store: WriteTimes,
-    /// So many changes wait for the store that writes are refused.
+    /// Whether so many changes wait for the store that writes are refused.
     pub store_is_full: bool,
     /// Whether the disk has little free space.
     pub disk_is_low: bool,
@@ -95,18 +95,19 @@ pub struct Vitals {
 
 /// A write of the log counts as hanging after this time.
 const LOG_HANGS_US: u64 = 800_000;
-/// A write of the store counts as hanging after the first time if the store is full, so that clients wait.
-/// Otherwise it does after the second.
+/// A write of the store counts as hanging after this time if the store is full, so that clients wait.
+/// Otherwise [`STORE_HANGS_US`] applies.
 const FULL_STORE_HANGS_US: u64 = 1_200_000;
 const STORE_HANGS_US: u64 = 10_000_000;
-/// A write counts as hanging only if it also takes so many times as long as the peers' longest writes.
+/// A write counts as hanging only if it also takes this many times as long as the peers' longest writes.
 const HANGS_FACTOR: u64 = 4;
-/// A log is slow if even its fast writes take this long, and so many times as long as the slow ones of the peers.
+/// A log is slow if even its fast writes take this long, and [`SLOW_FACTOR`] times as long as the peers' slow
+/// writes.
 const SLOW_US: u64 = 4_000;
 const SLOW_FACTOR: u64 = 8;
 
 impl Vitals {
-    /// What is wrong at this moment, compared with the peers that answer.
+    /// The fault that this node shows at this moment, in comparison with the `peers` that answer.
     pub fn symptom(&self, peers: &[Vitals]) -> Option<HealthFault> {
         let hangs = |of: fn(&Vitals) -> WriteTimes, after_us: u64| {
             let others_us = upper_median(peers.iter().map(|peer| of(peer).longest_us)).unwrap_or(0);
@@ -144,7 +145,8 @@ fn upper_median(values: impl Iterator<Item = u64>) -> Option<u64> {
 pub struct Diagnosis {
     /// Why the node counts as sick, if it does.
     pub fault: Option<HealthFault>,
-    /// The result of the last examination, and for how many in a row there has been a symptom, or none.
+    /// The result of the last examination. `times` counts the consecutive examinations with a symptom, or
+    /// without one.
     pub symptom: Option<HealthFault>,
     times: u32,
 }

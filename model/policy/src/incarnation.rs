@@ -30,18 +30,19 @@ use std::collections::BTreeMap;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Incarnation(pub u64);
 
-/// What a receiver knows about the way of a message.
+/// What a receiver knows about a message's connection, and about the starts of its sender and receiver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Envelope {
     /// The number that the receiver gave the connection before it greeted the sender. A later connection has a higher one.
     pub connection: u64,
-    /// The start of the sender. `None` if its program does not say.
+    /// The start of the sender. `None` if the sender's release does not report it.
     pub from: Option<Incarnation>,
-    /// The start of the receiver that has asked the sender last. `None` if the sender does not know of one.
+    /// The start of the receiver from which the sender has got its latest question. `None` if the sender does
+    /// not know of one.
     pub to: Option<Incarnation>,
 }
 
-/// The start of this node, and the start of each peer that has asked last.
+/// The current start of this node, and the start from which each peer has sent its latest question.
 #[derive(Clone, Debug)]
 pub struct Incarnations {
     own: Incarnation,
@@ -50,7 +51,7 @@ pub struct Incarnations {
 }
 
 impl Incarnations {
-    /// For a node that has just started as `own`.
+    /// The state of a node that has just started as `own`.
     pub fn new(own: Incarnation) -> Incarnations {
         Incarnations {
             own,

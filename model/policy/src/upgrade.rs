@@ -1,11 +1,12 @@
-//! Which version a cluster uses, while its nodes change their programs one by one.
+//! Rolling upgrades: decides which wire version a cluster uses while its nodes change their programs one by
+//! one.
 //!
 //! ```text
 //!   every node speaks 13  -->  every node has promised 13  -->  each node uses 13
 //!                    the operator asks                each node sees that for itself
 //! ```
-//! A program speaks a range of versions. What a version has added, be it a message, an entry or a file format, may
-//! be used once that version is *active*. Until a node has *promised* a version, it may go back to an older program.
+//! A program speaks a range of versions. A message, entry or file format that a version has added may be used
+//! once that version is *active*. Until a node has *promised* a version, it may go back to an older program.
 //!
 //! A single step would not be safe. A node could say that it speaks a version, and be downgraded before it
 //! hears that the version is active. The node would then start, but no peer would talk to it. A promise
@@ -17,16 +18,16 @@
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// A version of all that processes exchange and nodes store.
+/// A version of all formats that processes exchange and nodes store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct WireVersion(pub u8);
 
 /// The versions that a program speaks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct WireVersions {
-    /// The first of them.
+    /// The oldest version that the program speaks.
     pub oldest: WireVersion,
-    /// The last of them.
+    /// The newest version that the program speaks.
     pub newest: WireVersion,
 }
 
@@ -39,15 +40,15 @@ impl WireVersions {
         }
     }
 
-    /// The highest version that both speak.
+    /// The highest version that both programs speak, if there is one.
     pub fn agree(self, other: WireVersions) -> Option<WireVersion> {
         let highest = self.newest.min(other.newest);
         (highest >= self.oldest.max(other.oldest)).then_some(highest)
     }
 }
 
-/// How far one node is in an upgrade. The node makes this state durable before it reports it, and neither
-/// version ever falls.
+/// One node's progress in an upgrade. The node makes this state durable before it reports it, and neither
+/// version ever decreases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct UpgradeState {
     /// No program that lacks this version runs on the node's disk any more.
@@ -57,7 +58,7 @@ pub struct UpgradeState {
 }
 
 impl UpgradeState {
-    /// A node that uses `version`, and has promised no more.
+    /// The state of a node that uses `version`, and has promised no later one.
     pub const fn at(version: WireVersion) -> UpgradeState {
         UpgradeState {
             promised: version,
@@ -65,8 +66,8 @@ impl UpgradeState {
         }
     }
 
-    /// What the node offers its peers if it runs `program`: nothing older than what it uses. `None` if that program
-    /// must not start.
+    /// The versions that the node offers its peers if it runs `program`. None of them is older than the
+    /// active one. Returns `None` if that program must not start.
     pub fn for_peers(self, program: WireVersions) -> Option<WireVersions> {
         let can_run = program.oldest <= self.active && self.promised <= program.newest;
         can_run.then_some(WireVersions {
@@ -75,7 +76,7 @@ impl UpgradeState {
         })
     }
 
-    /// The operator asks for `version`, which the node speaks.
+    /// Promises `version`, at the operator's request. The node must speak that version.
     #[must_use]
     pub fn promise(self, version: WireVersion) -> UpgradeState {
         UpgradeState {

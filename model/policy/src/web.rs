@@ -1,25 +1,27 @@
 //! Whether an HTTP request may come from a web page of another site.
 //!
-//! A page can make a browser send requests to any port that the browser reaches. The browser names the page in the header
-//! `Origin`. A page can also point its own host name at a local address (DNS rebinding). The browser then lets it read the
-//! answers, and that name stands in the header `Host`. So a server answers only to names that no stranger can own.
+//! A page can make a browser send requests to any port that the browser reaches. The browser names the page
+//! in the header `Origin`. A page can also point its own host name at a local address (DNS rebinding). The
+//! browser then lets the page read the answers, and sends the page's host name in the header `Host`. So a
+//! server answers only to names that no attacker can own.
 
 use core::net::IpAddr;
 
-/// Nobody can register a name below these on the internet.
+/// Top-level domains under which nobody can register a name on the internet.
 const PRIVATE_DOMAINS: [&str; 6] = ["localhost", "localdomain", "internal", "local", "arpa", "svc"];
 
 /// The headers of a request that say where it comes from.
 #[derive(Clone, Copy, Debug)]
 pub struct Headers<'a> {
-    /// `Host`. A browser always sends it.
+    /// The header `Host`. A browser always sends it.
     pub host: Option<&'a str>,
-    /// `Origin`.
+    /// The header `Origin`.
     pub origin: Option<&'a str>,
 }
 
 impl Headers<'_> {
-    /// Whether the request must be refused. `is_own` knows the server's configured names, in lower case.
+    /// Whether the request must be refused. `is_own` says whether a lower-case name is one of the server's
+    /// configured names.
     pub fn are_foreign(self, is_own: impl Fn(&str) -> bool) -> bool {
         let is_of_this_site = |origin: &str| {
             let site = origin.split_once("://").map(|(_, site)| site);

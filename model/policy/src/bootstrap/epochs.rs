@@ -1,17 +1,19 @@
-//! Where the epochs of a new history begin.
+//! The first epoch of a new or restored cluster.
 //!
-//! A version is an epoch and an index, and names no cluster. Its holder may outlive the cluster, so each history counts its epochs
-//! from a random place. A replica accepts only so many epochs more than its own, which leaves room for two thousand restores, each
-//! of a backup of the last one.
+//! A key's version is an epoch and an index, and names no cluster. A client may keep a version for longer
+//! than the cluster exists, so each new or restored cluster begins at a random epoch. A replica accepts only
+//! epochs that are at most `Epoch::AHEAD_MAX` ahead of its own. That leaves room for a chain of two thousand
+//! restores, each from a backup of the previous one.
 
 use katakv_core::Epoch;
 use std::ops::Range;
 
-/// The first epoch of a cluster from `katakv init`. Clusters that have begun in epoch 1 stay below it.
+/// The range of the first epoch of a cluster from `katakv init`. Clusters that have begun in epoch 1 stay
+/// below this range.
 const FIRST: Range<u64> = 1 << 12..1 << 19;
 
-/// How far a restore moves the epoch on. The saved cluster has gone on after the backup, and so has any cluster that was restored
-/// from the same backup before.
+/// The range of the number of epochs that a restore skips. The cluster that was backed up has continued after
+/// the backup, and so has any cluster that was restored from the same backup before.
 pub const RESTORE_JUMP: Range<u64> = 1 << 20..1 << 21;
 
 /// The first epoch of the bootstrap with this random `id`.

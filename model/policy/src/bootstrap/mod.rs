@@ -1,13 +1,14 @@
-//! Which history a data directory belongs to, and whether it was there when that history began.
+//! Decides which cluster history a data directory belongs to, and whether the directory took part in that
+//! cluster's bootstrap.
 //!
 //! An empty directory does not say why it is empty, and a restored one does not say how often it was restored. So the nodes of a
 //! new cluster agree on one *bootstrap*: a random id, and the directories that take part. Those *bootstrap
 //! members* are voters. The replicas in any other directory begin as learners.
 //!
-//! A connection between two nodes begins with the sender's [`Origin`], and repeats it when it changes. Two nodes exchange messages
-//! only if both know their bootstrap, and it is the same one. A peer of another bootstrap is a *stranger*.
-//! One stranger is only refused. Two may be a quorum, so a node that meets two stops its partitions, unless
-//! its own bootstrap has more nodes.
+//! A connection between two nodes begins with the sender's [`Origin`], and repeats it when it changes. Two
+//! nodes exchange messages only if both know their bootstrap, and it is the same one. A peer of another
+//! bootstrap is a *stranger*. A node only refuses the messages of a single stranger. Two strangers may be a
+//! quorum, so a node that meets two stops its partitions, unless its own bootstrap has more nodes.
 //!
 //! - `two_phase_commit.rs`: how new nodes commit a bootstrap
 //! - `epochs.rs`: where the epochs of a new history begin
@@ -29,14 +30,14 @@ use two_phase_commit::TIMEOUT_MS;
 /// What a data directory knows about the beginning of its cluster. A node syncs this before it tells anybody.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Origin {
-    /// [`Origin::Pending`] after `katakv init`, as the file `founding` has it.
+    /// [`Origin::Pending`] after `katakv init`, in the form that the file `founding` stores.
     New {
         /// The random id of the directory.
         directory: u64,
         /// See [`Pending::new`].
         basis: u32,
     },
-    /// [`Origin::Pending`] after `katakv rebuild`, as the file `founding` has it.
+    /// [`Origin::Pending`] after `katakv rebuild`, in the form that the file `founding` stores.
     Joining,
     /// A program before version 15 has bootstrapped the cluster.
     Known(BootstrapMembers, Arrival),
@@ -103,18 +104,19 @@ impl Origin {
 pub struct Bootstrap {
     participant: Participant,
     origin: Origin,
-    /// The origin that each peer has named last.
+    /// The latest origin that each peer has reported.
     heard: BTreeMap<NodeId, Origin>,
-    /// The connection on which each peer has spoken last, numbered as in [`Envelope`](crate::incarnation::Envelope).
+    /// The connection on which each peer has last reported its origin, numbered as in
+    /// [`Envelope`](crate::incarnation::Envelope).
     connections: BTreeMap<NodeId, u64>,
-    /// The peers at whose address something has accepted the last connection of this node.
+    /// The peers whose address accepted this node's last attempt to connect.
     listening: BTreeSet<NodeId>,
-    /// For each partition, a peer that has contradicted the committed log since it last named its origin.
+    /// For each partition, a peer that has contradicted the committed log since it last reported its origin.
     contradicted: BTreeMap<Partition, NodeId>,
 }
 
 impl Bootstrap {
-    /// For a node that starts with `origin` on its disk.
+    /// The state of a node that starts with `origin` on its disk.
     pub fn new(origin: Origin, participant: Participant) -> Bootstrap {
         Bootstrap {
             participant,
@@ -126,12 +128,12 @@ impl Bootstrap {
         }
     }
 
-    /// What has to be on the node's disk, and what the node tells its peers.
+    /// The node's origin, which it must sync to its disk and then tell its peers.
     pub fn origin(&self) -> &Origin {
         &self.origin
     }
 
-    /// How this directory has come to its cluster.
+    /// How this directory has joined its cluster.
     pub fn joined(&self) -> Joined {
         match self.origin {
             Origin::Committed {
@@ -149,9 +151,10 @@ impl Bootstrap {
         matches!(&self.origin, Origin::Pending(own) if own.basis != self.participant.placement)
     }
 
-    /// A peer names its origin on `connection`.
+    /// Handles the origin that `peer` has reported on `connection`.
     pub fn hear(&mut self, peer: NodeId, connection: u64, heard: Origin) {
-        // The bootstrap relies on hearing the origins of one peer in the order in which the peer had them.
+        // Ignore an earlier connection. The bootstrap relies on hearing a peer's origins in the order in
+        // which the peer had them.
         if self.connections.get(&peer) > Some(&connection) {
             return;
         }
@@ -181,7 +184,8 @@ impl Bootstrap {
             }
     }
 
-    /// This node has tried to connect to `peer`. `is_listening`: something has accepted the connection.
+    /// Notes that this node has tried to connect to `peer`. `is_listening` says whether anything has accepted
+    /// the connection.
     pub fn dial(&mut self, peer: NodeId, is_listening: bool) {
         if is_listening {
             self.listening.insert(peer);
@@ -191,7 +195,8 @@ impl Bootstrap {
         self.advance();
     }
 
-    /// The connection of `peer` has ended. The bootstrap no longer counts on that peer.
+    /// Notes that `connection` of `peer` has ended. If the peer is pending, the bootstrap no longer counts on
+    /// it.
     pub fn disconnect(&mut self, peer: NodeId, connection: u64) {
         let is_pending = matches!(self.heard.get(&peer), Some(Origin::Pending(_)));
         if is_pending && self.connections.get(&peer) == Some(&connection) {
@@ -206,7 +211,7 @@ impl Bootstrap {
         self.advance();
     }
 
-    /// The peers that have another history.
+    /// The peers that belong to another bootstrap, or whose cluster began with another backup.
     pub fn strangers(&self) -> impl Iterator<Item = NodeId> {
         let is_stranger = |origin| self.origin.conflicts_with(origin) || self.is_other_backup(origin);
         let strangers = self.heard.iter().filter(move |(_, origin)| is_stranger(origin));
@@ -220,18 +225,18 @@ impl Bootstrap {
         self.strangers().count() > own.count()
     }
 
-    /// Whether this node takes the messages of `peer`.
+    /// Whether this node accepts the messages of `peer`.
     pub fn admits(&self, peer: NodeId) -> bool {
         let is_refused = |origin| matches!(origin, &Origin::Pending(_)) || self.origin.conflicts_with(origin);
         self.origin.is_decided() && !self.heard.get(&peer).is_some_and(is_refused)
     }
 
-    /// A message of `peer` contradicts what is committed in `partition`.
+    /// Notes that a message of `peer` contradicts the committed log of `partition`.
     pub fn contradict(&mut self, peer: NodeId, partition: Partition) {
         self.contradicted.insert(partition, peer);
     }
 
-    /// `peer` was removed from the cluster, so its history stops nothing any more.
+    /// Forgets a peer that was removed from the cluster, so that its history no longer stops any partition.
     pub fn forget(&mut self, peer: NodeId) {
         if self.origin.is_decided() {
             self.heard.remove(&peer);
@@ -239,9 +244,10 @@ impl Bootstrap {
         }
     }
 
-    /// The peers because of which the replica of `partition` does nothing, and so keeps its data. They stand for a quorum that has
-    /// another history: two strangers that are no minority, or a leader that has contradicted the committed log.
-    /// A restored directory outside any bootstrap has no quorum of its own, so one stranger stops it.
+    /// The peers that stop the replica of `partition`. A stopped replica does nothing, and so keeps its data.
+    /// These peers indicate a quorum with another history: at least two strangers that are not a minority, or
+    /// a leader that has contradicted the committed log. A restored directory outside any bootstrap has no
+    /// quorum of its own, so one stranger stops it.
     pub fn stopped_by(&self, partition: Partition) -> impl Iterator<Item = NodeId> {
         let are_enough = self.is_restored() || (self.strangers().count() >= QUORUM && self.is_outnumbered());
         let strangers = self.strangers().filter(move |_| are_enough);

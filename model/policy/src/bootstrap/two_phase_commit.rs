@@ -1,9 +1,10 @@
 //! How new nodes commit one bootstrap: a two-phase commit, carried by the origins that nodes tell each other.
 //!
-//! 1. The new node with the lowest id is the *coordinator*. It proposes a random id, and the directories that it has heard of.
-//!    It waits for all nodes, or, after a timeout, for a quorum of every partition. The timeout is only for nodes that cannot be
-//!    reached: one that accepts connections, and has not said that it is new, may have the data of a cluster.
-//! 2. Each named node accepts the proposal, on its disk. A node holds one proposal at a time.
+//! 1. The new node with the lowest id is the *coordinator*. It proposes a random id, and the directories that
+//!    it has heard of. It waits for all nodes, or, after a timeout, for a quorum of every partition. The
+//!    timeout is only for nodes that cannot be reached: a node that accepts connections, and has not said
+//!    that it is new, may have the data of a cluster.
+//! 2. Each named node accepts the proposal, and syncs that to its disk. A node holds one proposal at a time.
 //! 3. The coordinator commits when all named nodes have accepted. Any node that hears of a committed
 //!    bootstrap joins it.
 //!
@@ -13,8 +14,8 @@
 //!
 //! Two bootstraps would share a node in every partition. That node accepts the second only after the first
 //! was withdrawn, unless it has lost its disk. A coordinator that has lost its disk cannot say whether it had
-//! committed. So the nodes that held its proposal accept only one that names *all* nodes from then on: a node
-//! that knows of a commit would refuse that.
+//! committed. From then on, the nodes that held its proposal accept only a proposal that names *all*
+//! nodes. A node that knows of a commit would refuse such a proposal.
 //!
 //! Nodes that were restored from a backup bootstrap their cluster in the same way. Only directories with the
 //! coordinator's backup become voters, and an empty directory beside them takes part as a rebuilt one.
@@ -24,13 +25,16 @@ use katakv_core::{Epoch, NodeId, QUORUM, REPLICAS};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// For how long a quorum of new nodes waits for the others. If one of those has the only data left, it needs time to start.
+/// How long a quorum of new nodes waits for the other nodes. One of those may have the only data left, and
+/// needs time to start.
 pub(super) const TIMEOUT_MS: u64 = 5000;
 
-/// The highest 16 bits of the id of each directory that a release after 0.9.0 has made. Earlier ones drew all bits at random.
+/// The highest 16 bits of the id of each directory that a release after 0.9.0 has made. Earlier releases drew
+/// all bits at random.
 const AFTER_0_9_0: u64 = 0x4b56;
 
-/// The next bit is set if the directory asks for a random first epoch. The proposal tells all members.
+/// This bit of a directory's id is set if the directory asks for a random first epoch. The proposal carries
+/// the ids to all members.
 const SKIPS_EPOCHS: u64 = 1 << 47;
 
 /// The id of a new directory.
@@ -41,9 +45,9 @@ pub fn directory_id(random: u64, skips_epochs: bool) -> u64 {
 /// A bootstrap, before or after its coordinator has committed it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Proposal {
-    /// Random. Two bootstraps are the same one exactly if their ids are equal. If the members are restored,
-    /// the lower half is their basis, so that a directory which comes later can compare its backup with
-    /// theirs.
+    /// A random id. Two bootstraps are the same one exactly if their ids are equal. If the members are
+    /// restored, the lower half is their basis, so that a directory which comes later can compare its backup
+    /// with theirs.
     pub(super) id: u64,
     coordinator: NodeId,
     /// The directory of each node that has to accept.
@@ -61,7 +65,8 @@ impl Proposal {
         are_all_later.then_some((self.id >> u32::BITS ^ self.id) as u32)
     }
 
-    /// See [`Origin::first_epoch`]. A member of 0.9.0 would not skip, and sets the bit at random.
+    /// See [`Origin::first_epoch`]. No epochs are skipped if a member's directory is from 0.9.0 or earlier:
+    /// such a member would not skip them, and its id has the bit `SKIPS_EPOCHS` at random.
     pub(super) fn first_epoch(&self) -> Epoch {
         let is_asked = self
             .members
@@ -84,7 +89,8 @@ pub struct Pending {
     pub(super) directory: u64,
     /// See [`Pending::new`].
     pub(super) basis: u32,
-    /// Whether an operator has made the directory for a cluster that had begun. It is no voter, and counts for no quorum.
+    /// Whether an operator has made the directory for a cluster that had begun. Such a directory is no voter,
+    /// and counts for no quorum.
     pub(super) is_rebuilt: bool,
     accepted: Option<Proposal>,
     /// Whether a coordinator has lost its disk while this node held its proposal.
@@ -92,8 +98,9 @@ pub struct Pending {
 }
 
 impl Pending {
-    /// For a directory that has taken no part in a bootstrap. Its `basis` is the checksum of what it begins with: of the
-    /// placement, and of its backup if it was restored. All bootstrap members have the same basis.
+    /// The state of a directory that has taken no part in a bootstrap. `basis` is the checksum of what the
+    /// directory begins with: the placement, and the backup if it was restored. All bootstrap members have
+    /// the same basis.
     pub fn new(directory: u64, basis: u32, is_rebuilt: bool) -> Pending {
         Pending {
             directory,
@@ -118,7 +125,7 @@ impl Pending {
     }
 }
 
-/// What one start of a node brings to the bootstrap.
+/// A node's configuration and in-memory state for the bootstrap, during one start.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Participant {
     pub(super) own: NodeId,
@@ -133,8 +140,8 @@ pub struct Participant {
 }
 
 impl Participant {
-    /// For the node `own`, whose configuration places the partitions on `groups`. `placement` is the checksum of that. The ids
-    /// of its proposals count up from `random`.
+    /// The participant for the node `own`, whose configuration places the partitions on `groups`. `placement`
+    /// is the checksum of that placement. The ids of the node's proposals count up from `random`.
     pub fn new(
         own: NodeId,
         groups: impl IntoIterator<Item = [NodeId; REPLICAS]>,
@@ -240,8 +247,8 @@ impl Bootstrap {
         let candidates = self.candidates(own);
         let voters = self.voters(own);
         let coordinates = voters.first() == Some(&self.participant.own);
-        // Such a peer has a bootstrap from before version 15, has another placement or backup, or was added
-        // to a cluster that has begun.
+        // A peer that is no candidate has a bootstrap from before version 15, has another placement or
+        // backup, or was added to a cluster that has begun.
         let has_outsider = self.heard.keys().any(|peer| !candidates.contains_key(peer));
         let directories = candidates
             .iter()
@@ -255,7 +262,7 @@ impl Bootstrap {
     }
 
     fn propose(&mut self, members: BTreeMap<NodeId, u64>, basis: u32) -> Proposal {
-        // A withdrawn id never comes again, or an old acceptance would count for the new proposal.
+        // Never reuse the id of a withdrawn proposal, or an old acceptance would count for the new proposal.
         let unused = self.participant.next_id;
         self.participant.next_id = unused.wrapping_add(1);
         let id = if self.is_restored() {
@@ -270,8 +277,8 @@ impl Bootstrap {
         }
     }
 
-    /// Accepts a proposal that a peer coordinates, and whose directories this node has heard itself. After that, no late word of
-    /// an earlier directory of those nodes can arrive here.
+    /// Accepts a peer's proposal, if this node has itself heard from each directory that the proposal names.
+    /// After that, no late message from an earlier directory of those nodes can arrive here.
     fn accept_proposal(&self, own: &mut Pending) {
         let is_heard = |(node, directory): (&NodeId, &u64)| {
             let pending = (*node == self.participant.own)
@@ -331,12 +338,13 @@ impl Bootstrap {
         nodes.filter(|node| *node != self.participant.own && !self.heard.contains_key(node))
     }
 
-    /// The peers that accept connections, and have not said what they are.
+    /// The peers that accept connections, but have not reported their origin.
     pub fn mute(&self) -> impl Iterator<Item = NodeId> {
         self.silent().filter(|peer| self.listening.contains(peer))
     }
 
-    /// The peers that were rebuilt or added, and know nothing else. Their operator believes that the cluster has begun.
+    /// The peers that were rebuilt or added, and know no bootstrap yet. Their operator believes that the
+    /// cluster has begun.
     pub fn joining(&self) -> impl Iterator<Item = NodeId> {
         self.heard.iter().filter_map(|(peer, origin)| match origin {
             Origin::Pending(Pending { is_rebuilt: true, .. }) => Some(*peer),

@@ -4,18 +4,19 @@ use katakv_core::{EntryId, Index};
 
 /// A search for an entry that is no older than any that the leader had when the search began.
 ///
-/// The steps double until they pass the end, and then halve. So the search ends although the log keeps growing.
+/// The step doubles until it passes the end of the log, and then halves. So the search ends although the log
+/// keeps growing.
 #[derive(Clone, Copy, Debug)]
 pub struct LogEnd {
     /// The last entry that the leader is known to hold.
     pub held: EntryId,
-    /// An index that the leader has lacked.
+    /// The lowest index that the leader did not hold when it was asked.
     pub lacked: Option<Index>,
     step: u64,
 }
 
 impl LogEnd {
-    /// Searches behind an entry that the leader has committed in its own epoch.
+    /// Begins a search after an entry that the leader has committed in its own epoch.
     pub fn after(committed: EntryId) -> LogEnd {
         LogEnd {
             held: committed,
@@ -32,7 +33,7 @@ impl LogEnd {
         Some(EntryId::new(self.held.epoch, Index(index)))
     }
 
-    /// Takes the leader's answer about the entry `asked`.
+    /// Records whether the leader holds the entry `asked`.
     pub fn answer(&mut self, asked: EntryId, is_held: bool) {
         if is_held {
             self.held = asked;

@@ -10,7 +10,8 @@ use katakv_core::{Bytes, EntryId, LostRange};
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hasher};
 
-/// How many names can have a position of their own. Beyond that, the lowest of those positions holds for all.
+/// The maximum number of names with a position of their own. Beyond that, the lowest of those positions
+/// becomes the minimum for all reads.
 const NAMES_MAX: usize = 512;
 
 /// The hash of a key or of a token. A collision only makes a read wait longer.
@@ -63,7 +64,7 @@ impl MinReadPosition {
         }
     }
 
-    /// Goes back from `lost` entries to the last one that has survived.
+    /// Moves each position that is among the `lost` entries back to the last entry that has survived.
     pub(super) fn forget(&mut self, lost: &LostRange) {
         for at in self.names.values_mut().chain([&mut self.all]) {
             let mut token = Token::new(*at, None);

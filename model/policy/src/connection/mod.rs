@@ -1,8 +1,8 @@
 //! What the users of one Redis connection may see of one partition.
 //!
-//! A request with a token (`KATAKV WITH`) has a session of its own, and all other requests have the connection's. Either
-//! is a [`User`]. A token alone is not enough, because it knows nothing of the requests before it in a pipeline. So
-//! the connection keeps [`Positions`], which all its users share.
+//! A request with a token (`KATAKV WITH`) has a session of its own, and all other requests share the
+//! connection's session. Each session is a [`User`]. A token alone is not enough, because it knows nothing of
+//! the requests before it in a pipeline. So the connection keeps [`Positions`], which all its users share.
 //!
 //! `WAIT` covers the connection's writes. Without any, it covers the [end of each leader's log](LogEnd).
 //!
@@ -21,7 +21,8 @@ use katakv_core::{Bytes, Correct, EntryId, LostRange, REPLICAS};
 /// How many followers a partition has.
 pub const FOLLOWERS: u8 = REPLICAS as u8 - 1;
 
-/// So many keys of one partition and user share a request. Fewer would save none, because the leader's state takes one more.
+/// The smallest number of keys, of one partition and one user, that are read with a shared request. Sharing
+/// among fewer keys would save no request, because finding the leader's state takes one more.
 pub const SHARING_KEYS_MIN: usize = 3;
 
 /// How the connection tells its users apart.
@@ -30,7 +31,7 @@ pub enum Identity {
     /// The request has no token.
     #[default]
     Connection,
-    /// The token has seen nothing. All new users send that one.
+    /// The request's token is empty. All new users send that same token.
     New,
     /// Requests with the same token count as one user.
     Token(Name),
@@ -39,9 +40,9 @@ pub enum Identity {
 /// The sender of a request.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct User {
-    /// Who it is.
+    /// How the connection identifies the user.
     pub identity: Identity,
-    /// What its session has seen of the partition.
+    /// What the user's session has seen of the partition.
     pub seen: Token,
 }
 
@@ -50,7 +51,8 @@ pub struct User {
 pub struct Positions {
     /// The oldest state that a read may return.
     pub min_read: MinReadPosition,
-    /// The last write without a token. If a deposed leader has acknowledged it, the newest write of each later epoch follows.
+    /// The last write without a token. If a deposed leader has acknowledged that write, the list continues
+    /// with the newest write of each later epoch.
     pub written: Vec<EntryId>,
     /// The newest write with a token in each epoch, oldest first. A write says nothing about those of other epochs.
     pub written_by_others: Vec<EntryId>,
@@ -67,8 +69,8 @@ pub enum Observation<'a> {
     Uncommitted(EntryId, &'a [Name]),
     /// The user is told that these entries are lost.
     Lost(LostRange),
-    /// A read at the minimum read position has found these entries lost. Nobody is told: the writer's own
-    /// session will report them.
+    /// A read at the minimum read position has found these entries lost. No user is told, because the
+    /// writer's own session will report them.
     MinReadLost(LostRange),
     /// `WAIT` has found these entries lost.
     AwaitedLost(LostRange),
@@ -83,7 +85,7 @@ pub enum Observation<'a> {
 
 /// The rules of a connection. The default methods are the correct ones.
 pub trait ConnectionRules {
-    /// Records a reply that `user` has got.
+    /// Records a reply that `user` has got, or a `RESET`.
     fn observe(&self, positions: &mut Positions, user: &mut User, observation: Observation<'_>) {
         match observation {
             Observation::Read(at) => {
@@ -91,7 +93,8 @@ pub trait ConnectionRules {
                 positions.min_read.raise(at);
             }
             Observation::Committed(at) => {
-                // No earlier write has a later position, unless the cluster was recreated. `WAIT` must not wait for that one.
+                // An earlier write can have a later position only if the cluster was recreated. Drop such
+                // writes, because `WAIT` must not wait for them.
                 positions.written.retain(|written| *written <= at);
                 positions.written_by_others.retain(|written| *written <= at);
                 positions.record_write(user, at);
@@ -135,19 +138,20 @@ pub trait ConnectionRules {
         }
     }
 
-    /// Whether the values that a replica has read from the state at `at` count as linearizable. A linearizable read that was
-    /// sent together with theirs has found the state at `newest`.
+    /// Whether the values that a replica has read from the state at `at` count as linearizable. `newest` is
+    /// the state that a linearizable read has found, which was sent together with the read of these values.
     fn may_use_early_read(&self, at: EntryId, newest: EntryId) -> bool {
         may_include(at, newest)
     }
 
-    /// Whether a command of `user` may share a log entry with others. Such an entry is written without a session, so it
-    /// cannot find out first whether the position in doubt is lost.
+    /// Whether a command of `user` may share a log entry with others. Such an entry is written without a
+    /// session, so the command cannot first check whether the user's position in doubt is lost.
     fn may_share_entry(&self, user: &User) -> bool {
         user.seen.in_doubt.is_none()
     }
 
-    /// Whether a command of `user` may use what was read for a shared entry, without a session, from the state at `at`.
+    /// Whether a command of `user` may use the values that were read for a shared entry. They were read
+    /// without a session, from the state at `at`.
     fn may_share_read(&self, positions: &Positions, user: &User, at: EntryId) -> bool {
         at >= self.min_read_position(positions, user, None) && user.seen.is_included_in(at)
     }
@@ -172,8 +176,9 @@ pub trait ConnectionRules {
         LogEnd::after(committed)
     }
 
-    /// How many followers `WAIT` counts for a write that is on so many disks. A loss is an error: after a count of 0,
-    /// the client would ask again, and by then the write is forgotten.
+    /// The number of followers that `WAIT` reports for a write that is on `copies` disks. A lost write is an
+    /// error, not a count of 0: after 0 the client would ask again, and by then the connection has forgotten
+    /// the write.
     fn followers(&self, copies: Result<u8, LostRange>) -> Result<u8, LostRange> {
         copies.map(|copies| copies.saturating_sub(1))
     }
@@ -192,7 +197,8 @@ impl User {
 }
 
 impl Positions {
-    /// A deposed leader may acknowledge a write after the new leader has, so `at` need not be the newest one.
+    /// Records a write that was acknowledged at `at`. That need not be the newest position, because a deposed
+    /// leader may acknowledge a write after the new leader has.
     fn record_write(&mut self, user: &mut User, at: EntryId) {
         user.seen.record_write(at);
         if user.identity == Identity::Connection {

@@ -1,14 +1,15 @@
 //! The list of a cluster's nodes, and the rules by which it changes. One partition keeps it in its log.
 //!
-//! **No node is removed while it holds a replica.** The list and the members of a partition are in different logs, and each leader
-//! may know only an old state of the other one. So a removal has three steps, each of them a committed entry:
+//! **No node is removed while it holds a replica.** The list and the members of a partition are in different
+//! logs, and the leader of each log may know only an old state of the other log. So a removal has three
+//! steps, each of them a committed entry:
 //!
 //! ```text
 //!   the list marks n3 as leaving  -->  each partition notes the mark  -->  the list removes n3, if no partition has it
 //! ```
 //!
 //! A partition that has noted the mark begins no move to n3. So if n3 is no member of that partition at that
-//! entry or a later one, it never becomes one. An operator may take a mark back. So a partition's note counts
+//! entry or a later one, it never becomes one. An operator may withdraw a mark. So a partition's note counts
 //! only for the version of the marks that it has copied.
 
 use katakv_core::{Members, NodeId, PARTITIONS, Partition, REPLICAS, bounded_list};
@@ -17,7 +18,7 @@ use std::collections::BTreeSet;
 
 /// How many nodes a cluster has at most. With more, some would hold nothing.
 pub const NODES_MAX: usize = REPLICAS * PARTITIONS as usize;
-/// How many ids it can give. An id is never given twice.
+/// How many node ids a cluster can assign. An id is never assigned twice.
 pub const IDS_MAX: usize = u8::MAX as usize;
 /// How many former addresses are remembered.
 const FORMER_MAX: usize = 64;
@@ -28,10 +29,11 @@ const FORMER_MAX: usize = 64;
 pub struct NodeList<A> {
     /// How often the list was changed. Version 0 is the list of the configuration file.
     pub version: u64,
-    /// By id.
+    /// The nodes, indexed by id.
     #[serde(deserialize_with = "short_list")]
     pub nodes: Vec<ListedNode<A>>,
-    /// Encoded separately, because the format of the list before wire version 14 has no room for them.
+    /// The marks and former addresses. They are encoded separately, because the format of the list before
+    /// wire version 14 has no room for them.
     #[serde(skip)]
     pub remarks: Remarks<A>,
 }
@@ -39,9 +41,9 @@ pub struct NodeList<A> {
 /// A node in a [`NodeList`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct ListedNode<A> {
-    /// Where others reach it. A node that was removed has none.
+    /// The address at which others reach the node. A removed node has none.
     pub address: Option<A>,
-    /// Where clients of Redis Cluster reach it, unless the configuration says that.
+    /// The address at which clients of Redis Cluster reach the node, unless the configuration names one.
     pub redis: Option<A>,
 }
 
@@ -49,23 +51,23 @@ pub struct ListedNode<A> {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(bound(deserialize = "A: Deserialize<'de>"))]
 pub struct Remarks<A> {
-    /// Who is leaving, or has left.
+    /// The nodes that are leaving, or have left.
     pub marks: Marks,
     /// The addresses that operators have replaced, oldest first. A configuration that still has one is out of date.
     #[serde(deserialize_with = "short_list")]
     pub former: Vec<(NodeId, A)>,
 }
 
-/// The nodes to which nothing may move.
+/// The nodes to which no replica may move.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Marks {
-    /// How often they have changed.
+    /// How often the marks have changed.
     pub version: u64,
-    /// Those that are leaving, or have left.
+    /// The nodes that are leaving, or have left.
     pub nodes: BTreeSet<NodeId>,
 }
 
-/// What is known of a partition: its committed members, and the version of the marks that it had noted by then.
+/// A partition's committed members, and the version of the marks that the partition had noted by then.
 pub type Noted = (Members, u64);
 
 impl<A> Default for Remarks<A> {
@@ -105,7 +107,8 @@ impl Marks {
 /// Each change is idempotent, and its error is a text for the operator. Make changes through
 /// [`NodeList::next`], which counts the version.
 impl<A: Clone + PartialEq> NodeList<A> {
-    /// The next version, if `change` changes anything.
+    /// Applies `change` to a copy of the list, and returns the copy under the next version. `None` if
+    /// `change` changes nothing.
     pub fn next(&self, change: impl FnOnce(&mut Self) -> Result<(), String>) -> Result<Option<Self>, String> {
         let mut next = self.clone();
         change(&mut next)?;
@@ -132,11 +135,12 @@ impl<A: Clone + PartialEq> NodeList<A> {
         differ && self.version == other.version && self.version > 0
     }
 
-    /// This list under a version that outranks a damaged copy, whose list has the version `wrong`, or whose
-    /// partitions have `noted` later marks than there are. `None` if neither is so.
+    /// Returns this list under a version that outranks a damaged copy. Either that copy has the version
+    /// `wrong`, or the partitions have `noted` a later version of the marks than this list has. Returns
+    /// `None` if neither is the case.
     ///
-    /// A leader calls this on the list in its log. Every true copy was committed, so it is not later than that list. If
-    /// the leader is deposed and only seems to know better, it cannot commit the result.
+    /// A leader calls this on the list in its log. Every undamaged copy was committed, so it is not later
+    /// than that list. A deposed leader may have an outdated list, but it cannot commit the result.
     pub fn outranking(&self, wrong: Option<u64>, noted: u64) -> Option<Self> {
         let wrong = wrong.filter(|wrong| *wrong >= self.version);
         let mut next = self.clone();
@@ -166,7 +170,8 @@ impl<A: Clone + PartialEq> NodeList<A> {
         self.remarks.former.contains(&(node, address.clone()))
     }
 
-    /// Gives the next id to a node at `address`. If one is there already, it stays, even if it was leaving.
+    /// Adds a node at `address`, under the next id. If a node already has that address, that node stays, and
+    /// is no longer marked as leaving.
     pub fn add(&mut self, address: A, redis: Option<A>) -> Result<(), String> {
         if let Some(node) = self.node_at(&address) {
             self.remarks.marks.set(node, false);
@@ -185,7 +190,8 @@ impl<A: Clone + PartialEq> NodeList<A> {
         Ok(())
     }
 
-    /// An operator gives `node` other addresses. Without `redis`, that one stays.
+    /// Gives `node` new addresses, at an operator's request. If `redis` is `None`, the node keeps its Redis
+    /// address.
     pub fn readdress(&mut self, node: NodeId, address: A, redis: Option<A>) -> Result<(), String> {
         let listed = self.listed(node)?;
         listed.redis = redis.or(listed.redis.take());

@@ -1,4 +1,4 @@
-//! The one value that says what is wrong with a replica.
+//! A summary of a replica's faults, in one value.
 
 use core::time::Duration;
 
@@ -28,23 +28,24 @@ impl Condition {
 /// The cases of a [`HealthFault`](crate::health::HealthFault) that a leader must tell apart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sickness {
-    /// The node is slow, its disk is full, or it has hung a moment ago. It can still finish a leadership transfer.
+    /// The node is slow, its disk is full, or it has hung a moment ago. The node can still finish a
+    /// leadership transfer.
     Slow,
     /// Reads of the tables take so long that a transfer may never finish.
     ReadsCrawl,
-    /// A write of the log has not returned for so long.
+    /// A write of the log has been hanging for this long.
     LogHangs(Duration),
 }
 
-/// What is known of a node's files. The best comes first.
+/// What is known of a node's files. The variants are ordered from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Files {
     /// No fault is known.
     Intact,
     /// Some file is damaged or unreadable, so any read may fail. A peer also counts as faulty while it has no recent report.
     Faulty,
-    /// The scrub has a finding about a table. An invalid block may be the edge of stale sectors, but that is unlikely.
-    /// A suspect store counts as this once an operator has accepted the risk.
+    /// The scrub has found damage in a table. An invalid block may be the edge of a range of stale sectors,
+    /// but that is unlikely. A `Suspect` store counts as this once an operator has accepted the risk.
     FaultyTable,
     /// A table has valid blocks but a wrong checksum. Its values may be outdated, and no read would notice that.
     Suspect,
@@ -55,6 +56,6 @@ pub enum Files {
 pub enum Halt {
     /// The table is damaged, or still unreadable.
     Lasts,
-    /// The table was read again.
+    /// The table is readable again.
     HasPassed,
 }

@@ -23,11 +23,11 @@ pub struct Replica {
 pub struct Peer {
     /// The peer's node.
     pub id: NodeId,
-    /// What the peer has last reported.
+    /// The state of its files that the peer has last reported.
     pub files: Files,
     /// What keeps the peer from taking over without a pause, the worst first. Only a leader knows that.
     pub blockers: Vec<TransferBlocker>,
-    /// How much of the leader's log the peer has.
+    /// The index up to which the peer has the leader's log.
     pub matched: Index,
 }
 
@@ -40,11 +40,12 @@ pub struct Leader {
     pub is_free: bool,
     /// Whether the replica was elected less than a heartbeat ago.
     pub is_new: bool,
-    /// Whether its last decision was to fall silent.
+    /// Whether the leader's last decision was to fall silent.
     pub is_silent: bool,
     /// Whether the node was told to stop.
     pub is_stopping: bool,
-    /// True about once a second. A leader with a faulty file still serves most keys, so it acts only then.
+    /// Whether the periodic review is due, which is about once a second. A leader with a faulty file still
+    /// serves most keys, so it hands over only at a review.
     pub is_review: bool,
     /// The latest transfer that this replica has begun.
     pub attempt: Option<Attempt>,

@@ -1,4 +1,4 @@
-//! When a leader gives its partition away, and to whom.
+//! Decides when a leader transfers its leadership, and to which follower.
 //!
 //! A leader accepts no writes during a transfer. So the more a leader can still serve, the more it demands of a successor.
 
@@ -8,9 +8,10 @@ use core::cmp::Reverse;
 use core::time::Duration;
 use katakv_core::{Index, NodeId};
 
-/// While transfers to a peer fail again and again, writes pause for at most one in so many parts of the time.
+/// While transfers to a peer keep failing, writes pause for at most `1 / PAUSE_SHARE` of the time.
 const PAUSE_SHARE: u32 = 4;
-/// Two halted replicas may give a partition to each other. Each waits this long before it does so again.
+/// How long a halted leader waits between two transfers. Two halted replicas may keep passing the leadership
+/// to each other.
 const HAND_BACK_PAUSE: Duration = Duration::from_millis(500);
 
 /// Why the leadership should move.
@@ -37,8 +38,9 @@ pub enum Decision {
     Stay,
     /// The leader begins a transfer. Without a target, the core chooses the follower with most of the log.
     Transfer(Option<NodeId>, Reason),
-    /// The leader sends nothing, so that its followers' election timeouts run. It also keeps a transfer
-    /// open, and so takes no writes. If its disk is back first, the next transfer has nothing new to wait for.
+    /// The leader sends nothing, so that its followers' election timers expire. It also keeps a transfer
+    /// open, and so accepts no writes. If its disk recovers first, the next transfer then has no new entries
+    /// to wait for.
     FallSilent,
     /// The leader resigns. Unlike a transfer, that does not wait for the disk, but it leaves the outcome of writes unknown.
     StepDown,
@@ -49,8 +51,9 @@ pub(super) fn decide(leader: &Leader) -> Decision {
     if leader.is_stopping && leader.is_free && !is_transfer_stuck(leader) {
         return Decision::Transfer(readiest(leader, Reason::Stop), Reason::Stop);
     }
-    // A learner's first answer makes the leader append a promotion. If that followed `TimeoutNow`, the target's log would be
-    // too short to win, and this replica would be elected again.
+    // A new leader waits until every follower has acknowledged an entry. A learner's first answer makes the
+    // leader append a promotion. If that happened after `TimeoutNow`, the target's log would be too short to
+    // win, and this replica would be elected again.
     if leader.is_new
         && leader
             .replica
@@ -85,12 +88,13 @@ fn is_transfer_stuck(leader: &Leader) -> bool {
     attempt.is_some_and(|it| leader.is_free || it.age >= leader.pause_max)
 }
 
-/// `None` if there is no fit follower. A transfer waits for the sick disk, perhaps for ever, so after a failed one only an
-/// election may help.
+/// Decides what a sick leader does. Returns `None` if no follower is fit to take over. A transfer waits for
+/// the sick disk, perhaps for ever, so after a failed transfer only an election may help.
 fn decide_if_sick(leader: &Leader, sickness: Sickness) -> Option<Decision> {
     let target = leader.attempt.filter(|it| it.is_of_this_epoch).map(|it| it.to);
     let has_failed = leader.is_free && target.is_some();
-    // A pause grows with the syncs of the majority, which without the target include the sick node's own.
+    // If the target has died, do not wait for the transfer to time out. That timeout grows with the sync
+    // times of the fastest quorum, and without the target that quorum includes this sick node.
     let has_died = |peer: &Peer| Some(peer.id) == target && peer.blockers.contains(&TransferBlocker::Silent);
     let may_begin = leader.is_free || leader.replica.peers.iter().any(has_died);
     let steps_down = match sickness {
@@ -103,7 +107,8 @@ fn decide_if_sick(leader: &Leader, sickness: Sickness) -> Option<Decision> {
         Some(_) if steps_down => Some(Decision::StepDown),
         // The followers of a silent leader do not answer, so none of them looks fit.
         _ if is_transfer_stuck(leader) => Some(Decision::FallSilent),
-        // Writes must not slip in before they have answered again. Without a target, the core chooses one.
+        // Keep a transfer open, so that no writes are accepted before the followers answer again. Without a
+        // target, the core chooses one.
         to if leader.is_silent => Some(Decision::Transfer(to, Reason::Sickness)),
         // The next transfer begins at once, because further writes would only lengthen the queue of the disk.
         Some(to) if may_begin => Some(Decision::Transfer(Some(to), Reason::Sickness)),
@@ -114,7 +119,7 @@ fn decide_if_sick(leader: &Leader, sickness: Sickness) -> Option<Decision> {
 
 pub(super) fn transfer_blocker(own: Condition, reason: Reason, peer: &Peer) -> Option<TransferBlocker> {
     let is_stuck = matches!(own.sickness, Some(Sickness::ReadsCrawl | Sickness::LogHangs(_)));
-    let is_bearable = |blocker: TransferBlocker| match (reason, blocker) {
+    let is_tolerable = |blocker: TransferBlocker| match (reason, blocker) {
         // This leader serves nobody, so a slow successor is better than none.
         (Reason::Stop | Reason::Halt, _) => !blocker.rules_out(),
         (Reason::Sickness | Reason::Operator, TransferBlocker::Lossy) => true,
@@ -122,15 +127,16 @@ pub(super) fn transfer_blocker(own: Condition, reason: Reason, peer: &Peer) -> O
         (Reason::Operator, TransferBlocker::Sick(_)) => own.sickness.is_some(),
         _ => false,
     };
-    let are_files_bearable = match reason {
+    let are_files_tolerable = match reason {
         _ if peer.files == Files::Intact => true,
         Reason::Stop | Reason::Sickness | Reason::Halt | Reason::Operator => true,
-        // After a failed read, another faulty node will do: its fault is probably in another block.
+        // After a failed read, even a peer with faulty files is acceptable, because its fault is probably in
+        // another block.
         Reason::Damage => own.has_failed_read || own.files == Files::Suspect && peer.files != Files::Suspect,
         Reason::Balance => false,
     };
-    let blocker = peer.blockers.iter().copied().find(|it| !is_bearable(*it));
-    blocker.or((!are_files_bearable).then_some(TransferBlocker::Damaged))
+    let blocker = peer.blockers.iter().copied().find(|it| !is_tolerable(*it));
+    blocker.or((!are_files_tolerable).then_some(TransferBlocker::Damaged))
 }
 
 fn acceptable(leader: &Leader, reason: Reason) -> impl Iterator<Item = &Peer> {
@@ -144,9 +150,9 @@ fn readiest(leader: &Leader, reason: Reason) -> Option<NodeId> {
     acceptable(leader, reason).max_by_key(rank).map(|peer| peer.id)
 }
 
-/// A follower with intact files, and then one without a transfer blocker. Among equals, the next id after the
-/// leader's own comes first. So faulty nodes take turns, until the partition reaches the one that can read
-/// the key.
+/// Chooses a target. Prefers a follower with intact files, and then one without a transfer blocker. Among
+/// equals, the next id after the leader's own comes first. So faulty nodes take turns, until the partition
+/// reaches the one that can read the key.
 fn next_in_turn(leader: &Leader, reason: Reason) -> Option<NodeId> {
     let rank = |peer: &&Peer| {
         let faults = (peer.files != Files::Intact, !peer.blockers.is_empty());
@@ -157,7 +163,8 @@ fn next_in_turn(leader: &Leader, reason: Reason) -> Option<NodeId> {
 }
 
 impl Leader {
-    /// Whether a transfer to `peer` has begun so recently that writes should go on before the next one.
+    /// Whether the latest transfer to `peer` is so recent that the leader should accept writes for a while
+    /// before it tries again.
     pub fn has_just_failed(&self, peer: NodeId) -> bool {
         let attempt = self.attempt.filter(|it| it.is_of_this_epoch && it.to == peer);
         attempt.is_some_and(|it| it.age / PAUSE_SHARE < self.pause_max)

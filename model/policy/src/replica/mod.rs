@@ -1,8 +1,9 @@
-//! What a replica with a fault may serve, and who leads in its place.
+//! Decides what a replica with a fault may serve, and which replica leads in its place.
 //!
-//! A replica with a fault keeps voting and logging, because a majority may need it. These rules decide only what it
-//! gives out, and whether it leads. [`Condition`] describes the fault, [`ReplicaRules::may_serve`] guards all data that
-//! leaves the store, and [`ReplicaRules::hand_over`] moves the leadership. [`review`] is the loop around that.
+//! A replica with a fault keeps voting and logging, because a majority may need it. These rules decide only
+//! which data the replica serves, and whether it leads. [`Condition`] describes the fault,
+//! [`ReplicaRules::may_serve`] guards all data that leaves the store, and [`ReplicaRules::hand_over`] moves
+//! the leadership. [`review`] is the loop around that.
 
 mod condition;
 mod facts;
@@ -19,7 +20,7 @@ pub use review::{Duty, Owner, review};
 use crate::takeover::TransferBlocker;
 use katakv_core::Correct;
 
-/// What a request or a peer wants from a replica's store.
+/// The kind of data that a client or a peer asks of a replica's store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Data {
     /// Anything that depends on what keys hold: a read, a scan, a conditional write or a backup.
@@ -30,16 +31,16 @@ pub enum Data {
     LostWrites,
 }
 
-/// The default methods are the correct rules.
+/// The rules for a replica with a fault. The default methods are the correct ones.
 pub trait ReplicaRules {
     /// Whether `data` may leave the replica. If not, the client asks another replica, and a peer gets no snapshot.
     fn may_serve(&self, replica: &Replica, data: Data) -> bool {
         let Replica { condition, peers, .. } = replica;
         match (data, condition.files) {
-            // A list that cannot be read looks empty.
+            // After a failed read, an unreadable list would look like an empty one.
             (Data::LostWrites, _) => !condition.has_failed_read,
             _ if condition.halt.is_some() => false,
-            // A read that meets the fault fails by itself.
+            // A read that touches the faulty file fails by itself, so other reads are safe.
             (_, Files::Intact | Files::Faulty) => true,
             // The risk is small, so the replica avoids it only if an intact leader can answer instead.
             (_, Files::FaultyTable) => {
@@ -47,12 +48,13 @@ pub trait ReplicaRules {
                     |peer: &Peer| Some(peer.id) == replica.leader && peer.files == Files::Intact;
                 !peers.iter().any(is_intact_leader)
             }
-            // Even if every replica is suspect. Only an operator can accept that risk.
+            // A suspect replica refuses even if every replica is suspect. Only an operator can accept the
+            // risk of outdated values.
             (_, Files::Suspect) => false,
         }
     }
 
-    /// Whether a halted replica tries its next entry again. A failed read shows only that the disk failed then.
+    /// Whether a halted replica tries its next entry again. A read that has failed once may succeed later.
     fn resumes(&self, condition: Condition) -> bool {
         condition.halt == Some(Halt::HasPassed)
     }
@@ -62,8 +64,8 @@ pub trait ReplicaRules {
         hand_over::decide(leader)
     }
 
-    /// The worst thing that keeps `peer` from taking over for this `reason`. The balancer and the operator choose their
-    /// own target, and ask only this.
+    /// The worst blocker that keeps `peer` from taking over for this `reason`. The balancer and the operator
+    /// choose their own target, and call only this rule.
     fn transfer_blocker(&self, own: Condition, reason: Reason, peer: &Peer) -> Option<TransferBlocker> {
         hand_over::transfer_blocker(own, reason, peer)
     }

@@ -1,4 +1,5 @@
-//! What the owner of a replica does after each batch of inputs. The server's worker and the model both run this.
+//! The checks that the owner of a replica runs after each batch of inputs. The server's worker and the model
+//! both run them.
 
 use super::{Condition, Decision, Leader, Reason, ReplicaRules};
 use katakv_core::{Input, NodeId};
@@ -53,7 +54,8 @@ pub fn review<O: Owner>(rules: &(impl ReplicaRules + ?Sized), owner: &mut O) -> 
         Decision::StepDown => owner.fulfil(Duty::Give(Input::StepDown)),
         Decision::FallSilent => {
             owner.fulfil(Duty::KeepSilent)?;
-            // An open transfer keeps writes out. It is no new attempt.
+            // An open transfer keeps the leader from accepting writes. This transfer does not count as a new
+            // `Attempt`.
             match leader.is_free {
                 true => owner.fulfil(Duty::Give(Input::Transfer { to: None })),
                 false => Ok(()),

@@ -8,21 +8,23 @@ use katakv_core::Index;
 /// The lag of one replica, as the replica or its leader sees it. Times are milliseconds of a steady clock.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Lag {
-    /// The oldest commit index that the replica had not reached, and the time by which it should.
+    /// The oldest commit index that the replica has not reached yet, and the deadline for reaching it.
     awaited: Option<(Index, u64)>,
-    /// Whether the replica has reached the index before that in time. At first it has yet to show that.
+    /// Whether the replica reached the previous awaited index in time. False at first, until the replica has
+    /// shown that it keeps up.
     has_kept_up: bool,
 }
 
 impl Lag {
-    /// The replica has `reached` an index. It should reach `commit` `within_ms`.
+    /// Notes that the replica has `reached` an index. It should reach `commit` within `within_ms`.
     pub fn note(&mut self, commit: Index, reached: Index, now_ms: u64, within_ms: u64) {
         if let Some((_, due_ms)) = self.awaited.take_if(|(awaited, _)| *awaited <= reached) {
             self.has_kept_up = now_ms < due_ms;
         }
         self.has_kept_up |= commit <= reached;
         let (awaited, due_ms) = self.awaited.unwrap_or((commit, now_ms + within_ms));
-        // With the lower index, a message that is refused has no lasting effect.
+        // Keep the lower index, so that a commit index from a message that is then refused has no lasting
+        // effect.
         self.awaited = (commit > reached).then_some((awaited.min(commit), due_ms));
     }
 

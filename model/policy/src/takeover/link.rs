@@ -13,12 +13,12 @@ const STALL_MS: u64 = 150;
 /// A lasting rise in latency, as after a change of route, counts as at most this many stalls. That is fewer
 /// than [`STALLS`], so a link that has only become slower does not look lossy.
 const COMPARED: usize = 2;
-/// For how long an answer counts.
+/// How long an answer counts as recent.
 const RECENT_MS: u64 = 10_000;
 /// A link counts as lossy if it has at least `2 * n + STALLS` recent stalls, where `n` is the number of
 /// stalls on the node's best link.
 const STALLS: usize = 3;
-/// A link is congested from this round trip on.
+/// A link is congested if a round trip takes at least this long.
 const CONGESTED_MS: u64 = 1000;
 /// How many answers are kept for each peer. [`RECENT_MS`] alone would not bound the memory, because a faulty
 /// peer may send answers without being asked.
@@ -36,14 +36,15 @@ struct Answer {
 }
 
 impl RoundTrips {
-    /// An answer has arrived. If it `has_queued` behind large messages, the link is not to blame for its delay.
+    /// Records an answer. If the answer `has_queued` behind large messages, its delay does not count as a
+    /// stall.
     pub fn note(&mut self, asked_ms: u64, now_ms: u64, has_queued: bool) {
         let took_ms = now_ms.saturating_sub(asked_ms);
         let is_slow = self
             .recent(now_ms)
             .take(COMPARED)
             .any(|other| took_ms >= other.took_ms + STALL_MS);
-        // One stall holds up all questions that were on their way.
+        // One stall delays all questions in flight, so count it only once.
         let is_counted = self
             .0
             .iter()
@@ -66,7 +67,8 @@ impl RoundTrips {
         self.recent(now_ms).filter(|answer| answer.has_stalled).count()
     }
 
-    /// What is wrong with the link, if the node's steadiest link has had `stalls_min`.
+    /// The blocker that this link causes, if any. `stalls_min` is the number of stalls on the node's
+    /// steadiest link.
     pub fn blocker(&self, now_ms: u64, stalls_min: usize) -> Option<TransferBlocker> {
         if self.latest_ms() >= CONGESTED_MS {
             return Some(TransferBlocker::Congested);

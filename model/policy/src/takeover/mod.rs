@@ -4,7 +4,7 @@
 //! stop. The probes, leadership transfers, the balancer, the hand-over at a stop and the removal of a node
 //! all ask this module:
 //!
-//! - [`Follower::blockers`]: what a leader holds against one follower;
+//! - [`Follower::blockers`]: what keeps one follower from taking over, as its leader sees it;
 //! - [`awaited`]: whether some replicas of a partition can commit together;
 //! - [`has_worse_link`]: whether a follower would reach fewer replicas than its leader does.
 //!
@@ -27,10 +27,11 @@ use std::fmt;
 /// How many heartbeats a follower may have missed.
 pub const MISSED_HEARTBEATS_MAX: u32 = 2;
 
-/// How many committed bytes a follower may lack. The largest entry alone is not too much.
+/// How many committed bytes a follower may lack. This is more than the largest entry.
 pub const BYTES_BEHIND_MAX: u64 = 2 << 20;
 
-/// What keeps a replica from taking over. The worst comes first. Nodes send these, so the order is fixed.
+/// The reason why a replica cannot take over. The variants are ordered from worst to mildest. Nodes send
+/// these, so the order is fixed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum TransferBlocker {
     /// The replica's vote does not count in the partition.
@@ -48,7 +49,8 @@ pub enum TransferBlocker {
     Silent,
     /// The replica lacks too much of the committed log, or has lacked some of it for too long.
     Behind {
-        /// About how much of the leader's log. What the leader has compacted is not included.
+        /// About how many bytes of the leader's log the replica lacks, without the entries that the leader
+        /// has compacted.
         bytes: u64,
     },
     /// Messages to the node wait for long behind others.
@@ -71,7 +73,7 @@ impl TransferBlocker {
     }
 }
 
-/// The words after the name of the node.
+/// Displays the words that follow the node's name in a sentence.
 impl fmt::Display for TransferBlocker {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -99,7 +101,7 @@ impl fmt::Display for TransferBlocker {
 /// What a leader knows of a follower.
 #[derive(Clone, Copy, Debug)]
 pub struct Follower<'a> {
-    /// `None` if the follower's vote does not count.
+    /// The follower's progress; `None` if its vote does not count.
     pub progress: Option<&'a Progress>,
     /// About how many bytes of committed entries the follower lacks. Entries that no quorum has are left out:
     /// those grow with the load.
@@ -109,8 +111,8 @@ pub struct Follower<'a> {
 }
 
 impl Follower<'_> {
-    /// All transfer blockers that lie in the follower's replica, the worst first. Its node and its link may
-    /// add some.
+    /// The transfer blockers that are due to the follower's replica, the worst first. The follower's node and
+    /// link may add others.
     pub fn blockers(self) -> impl Iterator<Item = TransferBlocker> + use<> {
         let bytes = self.bytes_behind;
         let blockers = match self.progress {
@@ -132,9 +134,9 @@ pub struct Awaited {
     /// The peer that has reported the blocker, if the blocker is a bad link to that peer. `None` if the
     /// blocker is the state of the replica itself, such as its lag.
     pub says: Option<NodeId>,
-    /// What has to end.
+    /// The blocker that has to end.
     pub blocker: TransferBlocker,
-    /// The node.
+    /// The node to wait for.
     pub node: NodeId,
 }
 
@@ -147,11 +149,11 @@ impl fmt::Display for Awaited {
     }
 }
 
-/// `None` if the `members` can commit at once `without` one of them: some replica could lead, and exchanges
-/// messages with a quorum that has caught up. Otherwise the node to wait for.
+/// The node to wait for before the `members` can commit `without` one of them. Returns `None` if they can
+/// commit at once: some replica could lead, and exchanges messages with a quorum that has caught up.
 ///
-/// `of_replica` gives the transfer blocker of a member's replica, and `of_link` what one node holds against
-/// another.
+/// `of_replica` returns the transfer blocker of a member's replica. `of_link` returns the blocker that the
+/// first node sees on its link to the second.
 pub fn awaited(
     members: Members,
     without: Option<NodeId>,

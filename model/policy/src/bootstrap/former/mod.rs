@@ -1,16 +1,17 @@
 //! Clusters that a program before version 15 has bootstrapped. They keep that kind of bootstrap after an
 //! upgrade.
 //!
-//! This program never makes such a bootstrap. It joins one, and tells two of them apart:
+//! This program never creates such a bootstrap. It only joins one, and tells two of them apart:
 //!
 //! - Version 14 lists the directories of the bootstrap members. Each member may have another part of the
-//!   list, so lists that agree are merged. Two lists that name different directories for one node are two
-//!   histories.
+//!   list, so lists that agree are merged. Two lists that name different directories for one node belong to
+//!   different clusters.
 //! - Earlier versions have no list, nor have the clusters that a release up to 0.4.0 has restored. Their
-//!   bootstrap is *unnamed*. A node that has once met such a program believes any unnamed bootstrap.
+//!   bootstrap is *unnamed*. A node that has once met such a program accepts any unnamed bootstrap.
 //!
 //! A directory that joins such a cluster begins as a learner, unless the list names it. An empty directory
-//! that has such a bootstrap already may be a lost one, so its replicas ask their peers (`empty_disk.rs`).
+//! that has such a bootstrap already may replace a lost one, so its replicas ask their peers (`empty_disk.rs`
+//! in `katakv_core`).
 
 use super::two_phase_commit::TIMEOUT_MS;
 use super::{Bootstrap, Origin, Pending};
@@ -25,7 +26,7 @@ use std::collections::BTreeMap;
 pub struct BootstrapMembers {
     /// The directory of each bootstrap member. Empty if the bootstrap is unnamed.
     pub(super) directories: BTreeMap<NodeId, u64>,
-    /// The checksum of their placement.
+    /// The checksum of the placement with which the members were bootstrapped.
     pub(super) placement: u32,
     /// Whether a program that names no bootstrap has taken part.
     pub(super) has_unnamed: bool,
@@ -56,7 +57,7 @@ impl BootstrapMembers {
     }
 }
 
-/// What the logs of a directory show.
+/// What the logs in a data directory contain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Logs {
     /// No replica has a record.
@@ -70,9 +71,9 @@ pub enum Logs {
 }
 
 impl Origin {
-    /// The origin of a directory that starts with these `logs`, and has `stored` this. A program before 0.3.0 stores nothing, and
-    /// ignores what a later one has stored. `placement` is the basis of an empty directory, and `random` the id of a directory
-    /// that has none yet.
+    /// The origin of a directory at startup, given its `stored` origin and its `logs`. A program before 0.3.0
+    /// stores no origin, and ignores one that a later program has stored. `placement` is the basis of an
+    /// empty directory, and `random` is the id for a directory that has none yet.
     pub fn at_start(stored: Option<Origin>, logs: Logs, placement: u32, random: u64) -> Origin {
         let pending = match stored {
             Some(Origin::Pending(pending)) => pending,
@@ -82,7 +83,8 @@ impl Origin {
             None if logs == Logs::WithEpochs => return Origin::unnamed(),
             None => Pending::new(random, placement, logs == Logs::OfLearners),
         };
-        // This program gives entries to a pending directory only from a backup.
+        // Under this program, a pending directory has entries only if it was restored from a backup. This
+        // directory was not, so an older program has run in it.
         if logs == Logs::WithEntries && pending.basis == placement {
             return Origin::unnamed();
         }
