@@ -19,8 +19,8 @@
 //! | `releases` | the models of earlier releases, for their stored traces |
 //! | [`words`] | states, steps and messages in words |
 //!
-//! Replicas keep their names along a path. States that differ only in those names share a digest and
-//! count once.
+//! States that differ only in the ids of the replicas share a digest, so a search counts them once. Along a
+//! path, each replica keeps its id.
 
 pub mod actors;
 pub mod cluster;

@@ -1,15 +1,16 @@
 //! The cluster as a Stateright [`Model`]. It wraps the [`ActorModel`](stateright::actor::ActorModel) of the
 //! [actors](crate::actors), and adds what that lacks:
 //!
-//! - **budgets**, without which there would be no end of states: [`Cluster::enabled`];
+//! - **budgets**, which keep the number of states finite: [`Cluster::enabled`];
 //! - **disks that lose records**, and other events besides messages and timers: [`Cluster::perform`];
 //! - **a history** of what clients were answered: [`History`](crate::History);
-//! - **reductions**: see [`Reduction`](crate::Reduction). Symmetry is in the `Hash` of a [`State`], so Stateright's own is not needed.
+//! - **reductions**: see [`Reduction`](crate::Reduction). The `Hash` of a [`State`] implements symmetry, so
+//!   Stateright's own symmetry reduction is not needed.
 //!
-//! Stateright has no way to end a search, or to look at a step. So the methods below also have side effects: they count states and note
-//! witnesses in [`Observed`](crate::cluster::observed::Observed), and call the
-//! [watchers](crate::cluster::observed::Watcher) of a command such as `check --always`. A cluster of the
-//! library has no watchers.
+//! Stateright has no way to end a search, or to look at a step. So the methods below have side effects. They
+//! count states and record witnesses in [`Observed`](crate::cluster::observed::Observed), and they call the
+//! [watchers](crate::cluster::observed::Watcher) of a command such as `check --always`. A cluster that a user
+//! of the library creates has no watchers.
 
 use crate::cluster::Cluster;
 use crate::cluster::action::Action;

@@ -1,4 +1,4 @@
-//! The models of earlier releases, in which their stored traces are still possible.
+//! The models of earlier releases, in which the traces that those releases have stored can still be replayed.
 
 use crate::cluster::Cluster;
 use crate::scopes;
@@ -6,8 +6,9 @@ use crate::world::scope::Scope;
 use crate::world::start::Starts;
 
 impl Cluster {
-    /// What makes a cluster that of today, of 0.4.0, of 0.3.0, of 0.6.0 and of 0.7.0. The Explorer's
-    /// addresses have these indexes. A stored trace is of the newest model in which it is possible.
+    /// The functions that turn a cluster into the model of a release: the current one, 0.4.0, 0.3.0, 0.6.0
+    /// and 0.7.0. The Explorer's URLs contain indexes into this array. A stored trace belongs to the newest
+    /// model in which its steps are possible.
     pub const RELEASES: [fn(Cluster) -> Cluster; 5] = [
         std::convert::identity,
         Cluster::with_former_starts,

@@ -1,5 +1,5 @@
-//! A client as an actor. It has a timer for each place to which it can send, so the search decides when and where it sends.
-//! [`Client`] has its session.
+//! A client as an actor. It has one timer for each destination, so the search decides when and where it
+//! sends. [`Client`] holds its session.
 
 use super::Wakeup;
 use crate::world::client::{CLIENT, Client, SECOND_CLIENT, SECOND_CLIENTS_READS, Workload};
@@ -51,7 +51,8 @@ impl Actor for ClientActor {
     fn on_timeout(&self, _: Id, client: &mut Cow<'_, Box<Client>>, wakeup: &Wakeup, out: &mut Out<Self>) {
         let client = client.to_mut();
         match *wakeup {
-            // A timer with the client's own name is for what goes to no chosen replica. The first client hands its token over.
+            // A timer with the client's own id sends to no particular replica. The first client uses it to
+            // hand over its token.
             Wakeup::Request(CLIENT) => {
                 for token in client.hand_over() {
                     self.send(SECOND_CLIENT, token, out);

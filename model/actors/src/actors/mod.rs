@@ -11,11 +11,11 @@
 //! | `process` | the one type that an `ActorModel` needs for all three | |
 //! | `step_cache` | steps of single replicas, each computed once | |
 //!
-//! Stateright takes each step, but [`Cluster::enabled`](crate::Cluster::enabled) says which steps there are,
-//! in place of `ActorModel::actions`: that one knows no budgets, and would offer a timer for ever.
+//! Stateright takes each step, but [`Cluster::enabled`](crate::Cluster::enabled) decides which steps are
+//! possible. `ActorModel::actions` is not used, because it knows no budgets and would offer a timer for ever.
 //!
-//! An actor's address is its [`NodeId`]. A router takes the address [`CLIENT`], since replicas see only the router, and its client
-//! comes next.
+//! An actor's address is its [`NodeId`]. A router takes the address [`CLIENT`], since replicas see only the
+//! router. The client behind it takes the next address.
 
 mod client;
 mod process;
@@ -94,10 +94,10 @@ impl Actors {
         }
     }
 
-    /// The actors when they have started.
+    /// The initial states of the actors.
     pub(crate) fn started(&self) -> ActorStates {
         let mut states = self.model.init_states().remove(0);
-        // No actor has either, and an empty list costs a step nothing to copy.
+        // No actor has random choices or storage, and empty lists cost a step nothing to copy.
         states.random_choices.clear();
         states.actor_storages.clear();
         states
@@ -109,7 +109,7 @@ impl Actors {
         let next = self.model.next_state(before, action);
         let mut next = next.expect("each handler replaces its actor's state");
         if let actor::Network::UnorderedDuplicating(_, last_delivery) = &mut next.network {
-            // The last delivery would tell equal states apart.
+            // Forget the last delivery, or it would make equal states differ.
             *last_delivery = None;
         }
         next
@@ -132,8 +132,9 @@ impl Actors {
         }
     }
 
-    /// What an `ActorModel` has no action for: `event` comes to a replica from outside, and without a message. It is a fault of
-    /// the disk or the machine, a tick of the clock, or the request of an operator or a client that is no actor.
+    /// Applies an `event` that reaches a replica without a message, for which an `ActorModel` has no action.
+    /// The event is a fault of the disk or the machine, a tick of the clock, or a request from an operator or
+    /// from a client that is not an actor.
     pub(crate) fn after_event(&self, before: &ActorStates, node: NodeId, event: &Event) -> ActorStates {
         let place = usize::from(node.0);
         let ProcessState::Replica(last) = &*before.actor_states[place] else {

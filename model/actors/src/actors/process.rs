@@ -12,13 +12,13 @@ use std::sync::Arc;
 /// An actor of any kind.
 #[derive(Clone)]
 pub enum Process {
-    /// All replicas share one, and with it the steps that it has computed.
+    /// A replica. All replicas share one actor, and so its cache of steps.
     Replica(Arc<ReplicaActor>),
     /// A client.
     Client(ClientActor),
     /// The router.
     Router(RouterActor),
-    /// The scope has nobody at this address.
+    /// The scope has no actor at this address.
     Absent,
 }
 
@@ -46,8 +46,9 @@ pub enum Wakeup {
     Reset,
 }
 
-/// Calls a `$handler` of the actor in `$process`, with that actor's own types of state and commands. The state always
-/// counts as changed: the scope decides whether a step without effect is left out, and not Stateright.
+/// Calls a `$handler` of the actor in `$process`, with that actor's own types of state and commands. The
+/// state always counts as changed, so that the scope, and not Stateright, decides whether to skip a step
+/// without effect.
 macro_rules! dispatch {
     ($process:expr, $state:expr, $out:expr, $handler:ident($id:expr, $($argument:expr),*)) => {
         dispatch!(Replica Client Router: $process, $state, $out, |actor, state, out| {

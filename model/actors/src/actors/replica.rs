@@ -42,10 +42,10 @@ pub struct ReplicaActor {
 #[derive(Clone, Debug)]
 pub struct ReplicaStep {
     pub(crate) replica: Arc<Replica>,
-    /// What it got, unless that was no input.
+    /// The step's input. `None` for a crash, a disk loss or a tick, and before the first step.
     pub(crate) input: Option<Arc<Input>>,
     pub(crate) effects: Arc<[Effect]>,
-    /// The messages among them.
+    /// The messages among the effects.
     pub(crate) sent: Vec<Arc<Envelope>>,
     /// Whether the replica is as before and sends nothing.
     pub(crate) has_no_effect: bool,
@@ -95,7 +95,8 @@ impl Actor for ReplicaActor {
     }
 }
 
-/// Makes `step` the replica's state, sends its messages and updates its timers. Stateright clears the one that has `fired`.
+/// Makes `step` the replica's state, sends its messages and updates its timers. Stateright itself clears the
+/// timer that has `fired`.
 fn take(
     step: Arc<ReplicaStep>,
     fired: Option<Wakeup>,
@@ -200,7 +201,8 @@ impl ReplicaActor {
 
     fn after(&self, replica: &Replica, event: &Event) -> (Replica, Vec<Effect>) {
         let (after, effects) = replica.after(self.rules, event);
-        // After a refusal the model keeps the replica as it was, which is no step of the code.
+        // After a refusal the model keeps the replica as it was. That is not a step of the real code, so do
+        // not check it.
         let Some(refinement) = self.refinement.as_ref().filter(|_| !after.refused()) else {
             return (after, effects);
         };
@@ -212,7 +214,8 @@ impl ReplicaActor {
         (after, effects)
     }
 
-    /// The messages among a replica's effects. A reply is one if a client actor waits for it.
+    /// The messages among a replica's effects. A reply becomes a message only if a client actor has sent the
+    /// request.
     fn messages(&self, from: NodeId, effects: &[Effect]) -> Vec<Arc<Envelope>> {
         let message = |effect: &Effect| match effect {
             Effect::Send { to, message } => Some(Envelope::new(from, *to, Msg::Peer(message.clone()))),
@@ -226,7 +229,7 @@ impl ReplicaActor {
     }
 }
 
-/// What the steps so far have been in the proved protocol.
+/// The actions of the proved protocol to which the steps so far have been mapped.
 #[derive(Default)]
 pub(crate) struct Refinement {
     taken: Mutex<BTreeSet<&'static str>>,
@@ -238,7 +241,7 @@ impl Refinement {
         self.taken.lock().expect("nothing panics while it is locked")
     }
 
-    /// The actions of the proved protocol that were taken, in its order.
+    /// The actions of the proved protocol that were taken, in the order in which the proof lists them.
     pub(crate) fn actions(&self) -> Vec<&'static str> {
         let taken = self.taken();
         refinement::actions()

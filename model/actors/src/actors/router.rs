@@ -1,5 +1,5 @@
-//! The router as an actor. It passes requests and replies on, and learns from the replies who leads. [`Router`] has what it knows,
-//! and says to which replicas a request may go.
+//! The router as an actor. It forwards requests and replies, and learns from the replies which replica leads.
+//! [`Router`] holds that knowledge, and decides to which replicas a request may go.
 
 use super::{BEHIND_ROUTER, Wakeup};
 use crate::world::network::{Envelope, Msg, address};
@@ -44,7 +44,7 @@ impl Actor for RouterActor {
         }
     }
 
-    /// The router restarts.
+    /// Restarts the router, which forgets everything.
     fn on_timeout(&self, id: Id, router: &mut Cow<'_, Router>, _: &Wakeup, out: &mut Out<Self>) {
         *router = Cow::Owned(self.on_start(id, &None, out));
     }

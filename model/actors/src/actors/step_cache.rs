@@ -14,13 +14,13 @@ use std::collections::HashMap;
 use std::hash::BuildHasherDefault;
 use std::sync::{Arc, Mutex};
 
-/// Many, so that threads seldom wait for each other.
+/// There are many shards, so that threads seldom wait for each other.
 const SHARDS: usize = 64;
 /// A shard that is full forgets everything.
 const SHARD_ENTRIES_MAX: usize = 1 << 12;
 
-/// A replica's id, two 64-bit digests of its state, and the digest of the event. With two, the cache is far less likely to mix up
-/// two states than a search is with its one fingerprint.
+/// A replica's id, two 64-bit digests of its state, and the digest of the event. With two digests, the cache
+/// is far less likely to mix up two states than a search is with its one fingerprint.
 type Key = (NodeId, [u64; 2], u64);
 
 type Shard = Mutex<HashMap<Key, Arc<ReplicaStep>, BuildHasherDefault<Digest>>>;

@@ -1,4 +1,4 @@
-//! What can happen next, and how a trace says it.
+//! The actions of the model, and the sentence that describes each in a trace.
 
 use crate::world::client::{CLIENT, SECOND_CLIENT};
 use crate::world::history::Expects;
@@ -12,9 +12,9 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 
 /// One atomic step of the cluster. It changes one replica, or the client and its router. `node` is the
-/// replica that it happens at.
+/// replica at which it happens.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-// The fields say what they are; those that do not have a comment.
+// Most fields explain themselves. The others have a comment.
 #[allow(missing_docs)]
 pub enum Action {
     /// A message arrives.
@@ -38,18 +38,20 @@ pub enum Action {
         of: u8,
         store: StoreAfterCrash,
     },
-    /// A transaction that writes two keys reaches the leader. It expects this version of the first one.
+    /// A transaction that writes two keys reaches the leader. `expects` is the version that the first key
+    /// must have.
     Transact {
         node: NodeId,
         level: AckLevel,
         expects: Option<EntryId>,
     },
-    /// The client actor sends its next request to a replica. At [`CLIENT`], it sends its token to the second client.
-    /// At [`SECOND_CLIENT`], that one sends a read, which the first replica to get it answers.
+    /// The client actor sends its next request to the replica `node`. If `node` is [`CLIENT`], it sends its
+    /// token to the second client instead. If `node` is [`SECOND_CLIENT`], the second client sends a read,
+    /// which is answered by the first replica that gets it.
     ClientRequest { node: NodeId },
     /// A leader is asked to transfer leadership.
     Transfer { node: NodeId, to: NodeId },
-    /// A replica syncs its store, and its log may drop what the store has.
+    /// A replica syncs its store, and may then drop the applied entries from its log.
     Compact { node: NodeId },
     /// A replica gets an input that must change nothing.
     NoOp { node: NodeId, input: Input },
@@ -70,7 +72,7 @@ pub enum Action {
     NotifyRouter { result: Elected },
     /// The router forgets everything.
     ResetRouter,
-    /// The clock of a replica advances by one. Each replica has its own.
+    /// The clock of a replica advances by one. Each replica has its own clock.
     Tick { node: NodeId },
     /// A leader is given the time of its clock, and keys are due.
     Expire { node: NodeId },
@@ -157,7 +159,7 @@ impl Action {
         )
     }
 
-    /// The same action after the replicas have got new names.
+    /// The same action with the replicas renamed.
     pub fn renamed(&self, renaming: Renaming) -> Action {
         let name = |id: &mut NodeId| *id = renaming.name(*id);
         let mut action = self.clone();
@@ -313,7 +315,7 @@ impl fmt::Display for Action {
     }
 }
 
-/// The sentence, because Stateright's Explorer shows this too.
+/// Prints the same sentence as `Display`, because Stateright's Explorer shows the `Debug` form too.
 impl fmt::Debug for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)

@@ -11,22 +11,24 @@ use std::fmt::{self, Debug};
 use std::hash::Hash;
 use std::sync::Arc;
 
-/// A way in which a search skips states. None changes a verdict on the built-in rules and properties, but each can hide a violation
-/// that involves yours. So a cluster switches those off, and [`Cluster::reduce`] lets you have one back.
+/// A way in which a search skips states. No reduction changes a verdict on the built-in rules and properties,
+/// but each can hide a violation that involves yours. So a cluster switches reductions off when you add to
+/// it, and [`Cluster::reduce`] keeps one on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reduction {
-    /// States that differ only in the names of the replicas count as one. Safe if your rules and properties treat all replicas
-    /// alike, and your history names none.
+    /// States that differ only in the ids of the replicas count as one. Safe if your rules and properties
+    /// treat all replicas alike, and your history contains no replica id.
     Symmetry,
     /// A message is dropped once its receiver would always ignore it. Safe if you look at no message, in flight or delivered,
     /// and a step that changes nothing leaves your history as it is.
     DeadMessages,
-    /// A message stays in flight while its delivery would change nothing. Safe under the same condition.
+    /// A message stays in flight while its delivery would change nothing. Safe under the same condition as
+    /// [`Reduction::DeadMessages`].
     NoOpDeliveries,
 }
 
 impl Reduction {
-    /// All of them.
+    /// Every reduction.
     pub const ALL: [Reduction; 3] = [
         Reduction::Symmetry,
         Reduction::DeadMessages,
@@ -42,7 +44,7 @@ impl Reduction {
     }
 }
 
-/// See the module.
+/// The rules, properties and history variable that a user has added to a cluster.
 #[derive(Clone, Default)]
 pub struct Additions {
     /// The user's properties.
@@ -53,7 +55,7 @@ pub struct Additions {
     pub(crate) history: Option<OwnHistory>,
     /// The reductions that the user has asked for.
     allowed: Vec<Reduction>,
-    /// The reductions of the scope that are off for the user's sake.
+    /// The scope's reductions that were switched off because of the user's additions.
     suspended: Vec<Reduction>,
 }
 
@@ -120,7 +122,8 @@ impl Cluster {
         self.suspend(&Reduction::ALL)
     }
 
-    /// Keeps a reduction of the scope on in spite of what you have added. It is up to you that it hides nothing.
+    /// Keeps a reduction of the scope on in spite of your additions. You must make sure that it hides no
+    /// violation.
     #[must_use]
     pub fn reduce(mut self, reduction: Reduction) -> Cluster {
         self.additions.allowed.push(reduction);

@@ -1,4 +1,5 @@
-//! Which built-in properties Stateright sees by name. [`properties::listed`](crate::properties::listed) makes and decides them.
+//! The built-in properties that Stateright sees by name. [`properties::listed`](crate::properties::listed)
+//! builds the list and evaluates them.
 
 use super::Cluster;
 use super::state::State;

@@ -6,9 +6,9 @@
 //! | `state` | one state of everything, and the digest that identifies it |
 //! | `action` | the actions |
 //! | `step` | a transition, and how properties and witnesses see it |
-//! | `property_cache` | where every property is known to hold |
+//! | `property_cache` | the states in which every cached property is known to hold |
 //! | `listed` | which properties Stateright sees by name |
-//! | `observed` | what a search has seen so far, and how it watches |
+//! | `observed` | what a search has seen so far, and the hooks that watch it |
 //! | `additions` | what a user of the library adds: properties and a history |
 
 pub(crate) mod action;
@@ -48,15 +48,15 @@ pub struct Cluster {
     /// The witnesses that a search looks for, as bits. Looking for all of them would take a quarter of its
     /// time.
     pub(crate) wanted_witnesses: u128,
-    /// The same for what the properties are about.
+    /// The subjects of properties that can occur in the scope, as bits. A search looks only for these.
     pub(crate) possible_subjects: u128,
     /// Whether each step is checked against the proved protocol.
     pub(crate) checks_refinement: bool,
-    /// How the model differs from today's.
+    /// How the model differs from the current one, if it imitates an earlier release.
     pub release: Release,
     /// What a user of the library has added.
     pub additions: Additions,
-    /// Made for the first step, when the settings are final.
+    /// Created at the first step, when the settings are final.
     pub(crate) actors: OnceLock<Actors>,
     pub(crate) listed: OnceLock<Listed>,
     pub(crate) property_cache: PropertyCache,
@@ -72,8 +72,8 @@ pub struct Cluster {
 #[derive(Clone, Copy, Default)]
 pub struct Release {
     pub(crate) starts: Starts,
-    /// Whether nodes are like those of 0.3.0, whatever the rules say: they refuse no late message, and know
-    /// no bootstrap members. A rollback also ends as early as in the model of that release.
+    /// Whether nodes behave as in 0.3.0, whatever the rules say: they refuse no late message, and know no
+    /// bootstrap members. A rollback also ends as early as in the model of that release.
     pub(crate) has_former_nodes: bool,
     /// Whether a replaced, empty disk may restart while another disk is lost, as in the models up to 0.6.0.
     /// Those models also let a merge of three epochs fail.
@@ -138,19 +138,21 @@ impl Cluster {
         self
     }
 
-    /// The actions of the proved protocol that its steps have been so far.
+    /// The actions of the proved protocol to which the cluster's steps have been mapped so far.
     pub fn refined_actions(&self) -> Vec<&'static str> {
         let refinement = self.actors().replica.refinement.as_ref();
         refinement.map(|it| it.actions()).unwrap_or_default()
     }
 
-    /// Whether the search can vouch for the property. After one step that the proof does not cover, it cannot for refinement.
+    /// Whether the search has fully checked `property`. This is false only for refinement, after a step that
+    /// the proof does not cover.
     pub fn vouches_for(&self, property: &str) -> bool {
         let refinement = self.actors().replica.refinement.as_ref();
         property != refinement::NAME || !refinement.is_some_and(|it| it.has_unchecked())
     }
 
-    /// Shows a state to the watchers, which have a user's own properties and constraints. Returns whether a search enters it.
+    /// Shows a state to the watchers, which check a user's own properties and constraints. Returns whether a
+    /// search enters the state.
     pub fn check_state(&self, state: &mut State, arrival: step::Arrival<'_>) -> bool {
         self.watchers
             .iter()
@@ -180,7 +182,7 @@ impl Cluster {
         place.map(|place| place as u8)
     }
 
-    /// What a write changes, at a leader whose clock shows `since_ms`.
+    /// The operation of a write, at a leader whose clock shows `since_ms`.
     pub(crate) fn op(&self, write: u8, since_ms: u64) -> Op {
         // The client actor's later writes change another key. So its reads show what became of the first one.
         let key = match self.scope.client {
@@ -190,7 +192,8 @@ impl Cluster {
         };
         let value = self.value(write).clone();
         if self.scope.increments {
-            // The value shows which writes there were, and in which order.
+            // Choose the operations so that the resulting value shows which writes were applied, and in which
+            // order.
             return match write % 2 {
                 0 => Op::Increment { key, by: 1 << write },
                 _ => Op::Extend { key, value },
@@ -216,12 +219,12 @@ impl Cluster {
         )
     }
 
-    /// Whether `op` is what a write changes, by whatever clock.
+    /// Whether `op` is the operation of `write`, whatever the leader's clock showed.
     pub(crate) fn is_op_of(&self, op: &Op, write: u8) -> bool {
         *op == self.op(write, op.since_ms().unwrap_or(0))
     }
 
-    /// The client actor takes a reply. If that ends an operation, returns what the application gets.
+    /// Gives a reply to the client actor. If that ends an operation, returns what the application gets.
     pub fn give_reply(&self, client: &mut Client, request: RequestId, reply: &Reply) -> Option<Reply> {
         client.receive(self.workload(), request, reply)
     }
@@ -231,8 +234,8 @@ impl Cluster {
         self.actors().workload.as_ref().expect("the scope has a client")
     }
 
-    /// Whether a delivery without effect is left out. On an ordered network it makes room for the next
-    /// message.
+    /// Whether a search skips deliveries that have no effect. It never does on an ordered network, where such
+    /// a delivery makes room for the next message.
     pub(crate) fn skips_no_op_deliveries(&self) -> bool {
         self.scope.skip_no_op_deliveries && self.scope.network != NetworkKind::Ordered
     }

@@ -7,7 +7,7 @@ use crate::cluster::state::State;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
-/// What looks on during a search, to learn more than whether properties hold.
+/// Hooks that observe a search, to learn more than whether the properties hold.
 pub trait Watcher: Send + Sync {
     /// A transition has been computed.
     fn stepped(&self, _step: &Step<'_>) {}
@@ -31,7 +31,7 @@ pub trait Watcher: Send + Sync {
     }
 }
 
-/// Shared by the threads of one search.
+/// The progress and the results of one search, shared by its threads.
 #[derive(Default)]
 pub struct Observed {
     /// The properties that are violated somewhere.
@@ -42,17 +42,18 @@ pub struct Observed {
     pub subjects: AtomicBits,
     /// Set if the search is to end at its first violation. Stateright would go on for the other properties.
     pub ends_at_violation: AtomicBool,
-    /// Set at that violation. The search neither checks nor expands its remaining states.
+    /// Set at the violation that ends the search. The remaining states are neither checked nor expanded.
     has_failed: AtomicBool,
     /// How many unique states were expanded: asked for their actions.
     pub expanded: AtomicUsize,
-    /// Set when the search gives up. It expands no state any more.
+    /// Set when the search gives up. No more states are expanded.
     pub stop: AtomicBool,
     /// Set when a step was left out because an expression ran out of time, or the model could not compute it.
     pub has_gaps: AtomicBool,
-    /// After how many states it does so by itself, however seldom it is watched.
+    /// The search gives up by itself after expanding this many states, however seldom its progress is polled.
     pub expanded_max: OnceLock<usize>,
-    /// Set when the search is over. Stateright then takes the steps to a violation again, and no limit may refuse one.
+    /// Set when the search is over. Stateright then replays the path to a violation, and no limit may block
+    /// that.
     pub has_ended: AtomicBool,
 }
 
@@ -80,8 +81,8 @@ impl Observed {
     }
 }
 
-/// A set of places that several threads add to. They read it for each state, so it shares no cache line with what they
-/// change for each state.
+/// A set of up to 128 indexes that several threads add to. They read it for each state, so it shares no cache
+/// line with the data that they write for each state.
 #[derive(Default)]
 #[repr(align(64))]
 pub struct AtomicBits([AtomicU64; 2]);
@@ -91,7 +92,7 @@ impl AtomicBits {
         self.0[place / 64].fetch_or(1 << (place % 64), Ordering::Relaxed);
     }
 
-    /// Adds those of the `wanted` places that are missing, and of which `is_it` holds.
+    /// Sets each `wanted` bit that is not set yet, and whose index satisfies the predicate.
     pub(crate) fn set_where(&self, wanted: u128, is_it: impl Fn(usize) -> bool) {
         let mut missing = wanted & !self.bits();
         while missing != 0 {
@@ -103,7 +104,7 @@ impl AtomicBits {
         }
     }
 
-    /// The places that are set.
+    /// The set as a bit mask.
     pub fn bits(&self) -> u128 {
         let [low, high] = self
             .0

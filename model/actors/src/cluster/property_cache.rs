@@ -1,4 +1,5 @@
-//! Where every property holds, so that a search does not evaluate those of `properties/cached.rs` there again.
+//! Remembers the states in which every property holds, so that a search need not evaluate the properties of
+//! `properties/cached.rs` there again.
 //!
 //! This is a cache, not a reduction: it may forget any digest at any time. It mixes up two states only if their 64-bit
 //! digests are equal, as the search does with the states that it has visited.
@@ -6,11 +7,12 @@
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// 2 MiB. A search goes depth first, so it mostly meets a digest again soon or never.
+/// The slots take 2 MiB. A search goes depth first, so it usually meets a digest again soon or never.
 const SLOTS: usize = 1 << 18;
 
-/// The digests of what properties read, where all of them hold. Each digest has one slot, which it takes from the one
-/// before. A search fills all of them, most other users of a `Cluster` none.
+/// The property digests of states in which all properties hold. Each digest maps to one slot, and evicts the
+/// digest that was there. The slots are allocated lazily: a search fills all of them, but most other users of
+/// a `Cluster` need none.
 pub(crate) struct PropertyCache(LazyLock<Box<[AtomicU64]>>);
 
 impl Default for PropertyCache {

@@ -1,11 +1,12 @@
 //! One state of the whole cluster, and the digest that identifies it.
 //!
-//! The protocol knows no order among its members, so a state and its five renamings are one. They are not
-//! rewritten into one: they share one *digest*, the least over the renamings, and a search remembers only
-//! digests. So replicas keep their names along a path, and a counterexample reads well.
+//! The protocol treats its members alike, so a state and its five renamings count as one. The model does not
+//! rewrite them into a canonical state. Instead they share one *digest*, the least over the renamings, and a
+//! search remembers only digests. So replicas keep their ids along a path, and a counterexample is easy to
+//! read.
 //!
-//! Only those renamings are tried that sort the replicas by a signature without names. Mostly that is a
-//! single one.
+//! Each replica has a signature that does not depend on ids. The model tries only the renamings that sort the
+//! replicas by signature, which is usually just one.
 
 use crate::actors::{ActorStates, BEHIND_ROUTER, ProcessState, ReplicaStep, Wakeup};
 use crate::cluster::additions::OwnHistory;
@@ -28,11 +29,11 @@ const FLAGGED: u64 = u64::MAX;
 /// Why step properties are violated, by their index.
 pub(crate) type StepViolations = BTreeMap<usize, String>;
 
-/// Everything at one moment. Clones share what a step does not change.
+/// The state of the whole cluster at one moment. Clones share what a step does not change.
 #[derive(Clone, PartialEq, Eq)]
 pub struct State {
-    /// Stateright's state of the replicas, the clients, the router and the network. In a box, because a search moves each state
-    /// several times.
+    /// Stateright's state of the replicas, the clients, the router and the network. It is boxed because a
+    /// search moves each state several times.
     pub actors: Box<ActorStates>,
     /// What clients were answered, and the budgets.
     pub history: Arc<History>,
@@ -50,7 +51,7 @@ pub struct State {
 }
 
 impl State {
-    /// The same state with other `actors`. The caller updates the digest.
+    /// A copy of this state with other `actors`. The caller updates the digest.
     pub(crate) fn with(&self, actors: ActorStates) -> State {
         State {
             actors: Box::new(actors),
@@ -65,13 +66,13 @@ impl State {
         self.actors.actor_states.get(usize::from(node.0)).map(|it| &**it)
     }
 
-    /// One replica.
+    /// The replica `node`. Panics if `node` is not a replica.
     #[inline]
     pub fn replica(&self, node: NodeId) -> &Replica {
         self.find(node).expect("it is a replica")
     }
 
-    /// The same, if `node` is a replica.
+    /// The replica `node`, or `None` if `node` is not a replica.
     #[inline]
     pub fn find(&self, node: NodeId) -> Option<&Arc<Replica>> {
         self.last_step(node).map(|step| &step.replica)
@@ -85,7 +86,7 @@ impl State {
         }
     }
 
-    /// The three first members, by id.
+    /// The three initial members, in the order of their ids.
     #[inline]
     pub fn replicas(&self) -> [&Arc<Replica>; REPLICAS] {
         MEMBERS.map(|node| self.find(node).expect("each member is a replica"))
@@ -129,7 +130,7 @@ impl State {
         self.client_at(self.client_address())
     }
 
-    /// The one to which it hands its token, in scopes with `handovers`.
+    /// The client that gets the first client's token, in scopes with `handovers`.
     pub fn second_client(&self) -> Option<&Client> {
         self.client_at(SECOND_CLIENT)
     }
@@ -160,13 +161,14 @@ impl State {
     /// Drops the messages that `is_dead` selects.
     #[inline]
     pub(crate) fn drop_messages(&mut self, is_dead: impl Fn(&Envelope) -> bool) {
-        // Mostly there is none.
+        // Usually no message is dead, so avoid rebuilding the network.
         if self.network().has(&is_dead) {
             self.keep_messages(self.network().kind(), |envelope| !is_dead(envelope));
         }
     }
 
-    /// Keeps only the messages that `stays` selects, on a network that repeats nothing.
+    /// Keeps only the messages that `stays` selects. A duplicating network becomes an unordered one, which
+    /// repeats nothing.
     pub fn keep_messages_once(&mut self, stays: impl Fn(&Envelope) -> bool) {
         match self.network().kind() {
             NetworkKind::Duplicating => self.keep_messages(NetworkKind::Unordered, stays),
@@ -201,13 +203,15 @@ impl State {
         self.digest
     }
 
-    /// Makes a search tell this state from an equal one whose path has passed another number of milestones.
+    /// Sets how many milestones the path has passed. That changes the digest, so a search distinguishes this
+    /// state from an equal one with another count.
     pub fn set_milestones(&mut self, passed: u8) {
         self.milestones = passed;
         self.digest = mix([self.digest, passed.into()]);
     }
 
-    /// Makes a search end here as at a violation, even if another step has led to the same state before.
+    /// Marks the state so that a search ends here as at a violation, even if it has reached the same state
+    /// before by another step.
     pub fn flag(&mut self) {
         self.digest = FLAGGED;
     }
@@ -229,7 +233,8 @@ impl State {
         self.update_digest_with(violated.fold(self.history.digest_without_names(), add), symmetry);
     }
 
-    /// The same after a step from `before`. Most steps leave the history as it is.
+    /// Updates the digest after a step from `before`. Most steps leave the history unchanged, so its digest
+    /// is reused.
     pub(crate) fn update_digest_after(&mut self, before: &State, symmetry: bool) {
         match Arc::ptr_eq(&self.history, &before.history) {
             true => self.update_digest_with(before.history_digest, symmetry),
@@ -248,18 +253,19 @@ impl State {
     /// The renamings that are tried. `symmetry` is that of the scope.
     fn renamings(&self, symmetry: bool) -> impl Iterator<Item = Renaming> {
         let signatures = self.replicas().map(|replica| replica.signature());
-        // Different signatures in ascending order leave every name as it is.
+        // Without symmetry, pass distinct ascending signatures, which only the identity sorts.
         Renaming::sorting(if symmetry { signatures } else { [0, 1, 2] })
     }
 
-    /// The renamings that turn this state and its renamings into the same one. There are several if replicas
-    /// can change places and nothing changes. `symmetry` is that of the scope.
+    /// The renamings that turn this state into its canonical form, which all its renamings share. There are
+    /// several if exchanging replicas changes nothing. `symmetry` is that of the scope.
     pub fn canonical_renamings(&self, symmetry: bool) -> impl Iterator<Item = Renaming> {
         let renamings = self.renamings(symmetry);
         renamings.filter(move |renaming| self.digests_renamed(*renaming).0 == self.digest)
     }
 
-    /// The first of them. With the names that it gives, an action is the same in every renaming of the state.
+    /// The first of the [canonical renamings](State::canonical_renamings). Renamed by it, an action is the
+    /// same in every renaming of the state.
     pub fn canonical_renaming(&self, symmetry: bool) -> Renaming {
         let least = self.canonical_renamings(symmetry).min();
         least.expect("the digest is that of one renaming")
@@ -273,7 +279,7 @@ impl State {
         all.filter(move |renaming| renamed(*renaming) == renamed(Renaming::IDENTITY))
     }
 
-    /// The digest of everything, and of what properties read.
+    /// Two digests under `renaming`: that of the whole state, and that of what cached properties read.
     fn digests_renamed(&self, renaming: Renaming) -> (u64, u64) {
         let name = |id: NodeId| renaming.name(id);
         let mut replicas = [0; REPLICAS];

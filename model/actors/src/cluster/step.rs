@@ -7,9 +7,9 @@ use crate::world::replica::Replica;
 use katakv_core::{Base, Effect, Input, Membership, Message, NodeId, Reply, Role};
 use std::sync::Arc;
 
-/// A transition.
+/// The result of an action.
 pub struct Transition {
-    /// The state after it.
+    /// The state after the action.
     pub state: State,
     /// The input of the replica, if the action gives it one. A crash does not: the replica recovers instead.
     /// On disks that sync at once, `Synced` inputs follow until every record is synced.
@@ -24,11 +24,11 @@ pub type Arrival<'a> = Option<(&'a State, &'a Action)>;
 
 /// A transition with the state before it.
 pub struct Step<'a> {
-    /// The state before it.
+    /// The state before the step.
     pub before: &'a State,
-    /// What happens.
+    /// The action that is taken.
     pub action: &'a Action,
-    /// What comes of it.
+    /// The result of the action.
     pub transition: &'a Transition,
 }
 
@@ -57,7 +57,7 @@ impl<'a> Step<'a> {
         self.transition.effects.iter()
     }
 
-    /// The log beginnings that the replica persists.
+    /// The new beginnings of its log that the replica persists, after a compaction or a snapshot.
     pub(crate) fn bases(&self) -> impl Iterator<Item = &Base> {
         self.effects().filter_map(|effect| match effect {
             Effect::Persist(record) => record.base.as_ref(),
@@ -99,7 +99,7 @@ impl<'a> Step<'a> {
             .any(|effect| matches!(effect, Effect::Reply { reply, .. } if is_it(reply)))
     }
 
-    /// The first message of this kind that the replica sends, and its receiver.
+    /// The first message that the replica sends and that satisfies the predicate, with its receiver.
     pub(crate) fn sent(&self, is_it: impl Fn(&Message) -> bool) -> Option<(NodeId, &Message)> {
         self.effects().find_map(|effect| match effect {
             Effect::Send { to, message } if is_it(message) => Some((*to, message)),

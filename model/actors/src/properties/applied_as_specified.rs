@@ -14,7 +14,9 @@ pub(super) const PROPERTY: Property = Property {
 
 fn why(_: &Cluster, state: &State) -> Option<String> {
     nodes(state).find_map(|node| {
-        let (id, applied, store) = (node.id(), node.applied(), node.store());
+        let id = node.id();
+        let applied = node.applied();
+        let store = node.store();
         let expected = Oracle::replay(entries(state, node.log(), applied.index));
         if expected.matches_store(store) {
             return None;
@@ -32,7 +34,7 @@ fn why(_: &Cluster, state: &State) -> Option<String> {
                 joined(expected, ", ")
             )
         } else {
-            let [expected, found] = expected.facts_beside(store);
+            let [expected, found] = expected.expected_and_found(store);
             let only = |one: &[String], other: &[String]| {
                 joined(one.iter().filter(|it| !other.contains(it)), " and ")
             };

@@ -59,7 +59,8 @@ pub(super) static UNCACHED: LazyLock<Vec<usize>> = LazyLock::new(|| {
         .collect()
 });
 
-/// A step property is evaluated on every step. A state only records the result, which is part of the cache's key.
+/// Whether the cache covers the property `name`. It covers all step properties: they are evaluated on every
+/// step, and a state only records the result, which is part of the cache's key.
 fn is_cached(name: &str) -> bool {
     NAMES.contains(&name) || steps::ALL.iter().any(|property| property.name == name)
 }

@@ -1,4 +1,4 @@
-//! `read your writes` from outside: what a client with a session token really gets, through messages.
+//! Checks `read your writes` from the outside, by the replies that a client with a session token really gets.
 
 use super::queries::{is_lost, nodes, write_text};
 use super::{Cluster, Property, State};
@@ -15,7 +15,8 @@ fn why(cluster: &Cluster, state: &State) -> Option<String> {
     stale_read(cluster, state).or_else(|| unreported_loss(cluster, state))
 }
 
-/// A session covers the whole partition, so a read must also report the loss of a write to another key.
+/// Finds a lost write that a later read did not report. A session covers the whole partition, so a read must
+/// also report the loss of a write to another key.
 fn unreported_loss(cluster: &Cluster, state: &State) -> Option<String> {
     let lost = state.history.acks.iter().find(|ack| {
         state.clients().any(|client| client.relies_on(ack.at))

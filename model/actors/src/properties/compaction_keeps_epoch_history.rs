@@ -20,8 +20,10 @@ fn why(cluster: &Cluster, state: &State) -> Option<String> {
             let answer = cluster.rules.session_read(node.log(), node.applied(), ack.at);
             let expected = cluster.rules.session_read(&whole, node.applied(), ack.at);
             (answer != expected).then(|| {
-                let (id, write) = (node.id(), write_text(ack));
-                let (answer, expected) = (answer_text(answer), answer_text(expected));
+                let id = node.id();
+                let write = write_text(ack);
+                let answer = answer_text(answer);
+                let expected = answer_text(expected);
                 let expected = format!("{expected} with its whole log");
                 format!("{id} would answer the session of {write} with {answer}, but {expected}")
             })

@@ -1,4 +1,4 @@
-//! A replica that was cut off or crashed disturbs nobody when it comes back.
+//! A replica that was cut off or has crashed must not depose the leader when it comes back.
 
 use super::queries::nodes;
 use super::{Cluster, Property, State};
@@ -30,7 +30,8 @@ fn why(cluster: &Cluster, state: &State) -> Option<String> {
     // A broken protocol may never elect the scope's first leader. A missing witness reports that.
     state.replica(LEADER).node().log().epoch_at(Index(1))?;
     let ahead = nodes(state).find(|node| node.epoch() > FIRST_EPOCH)?;
-    let (id, epoch) = (ahead.id(), ahead.epoch().0);
+    let id = ahead.id();
+    let epoch = ahead.epoch().0;
     Some(format!(
         "{id} has entered epoch {epoch}, although the leader {LEADER} and one follower are connected"
     ))

@@ -13,13 +13,14 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
     source: "Ongaro's thesis, §4.2.3: disruptive servers",
     why,
     holds: |cluster, step| {
-        cluster.scope.moves == 0 || !(wins(step) || disturbs(step) || leaves_unasked(step))
+        cluster.scope.moves == 0 || !(wins(step) || disturbs(step) || accepts_wrong_removal(step))
     },
 };
 
 fn why(_: &Cluster, step: &Step<'_>) -> Option<String> {
     let (before, after) = step.replica()?;
-    let (id, epoch) = (after.node().id(), after.node().epoch().0);
+    let id = after.node().id();
+    let epoch = after.node().epoch().0;
     let members = last_committed_members(step.before);
     if wins(step) {
         return Some(format!(
@@ -28,7 +29,8 @@ fn why(_: &Cluster, step: &Step<'_>) -> Option<String> {
     }
     let (from, ..) = step.delivered()?;
     if disturbs(step) {
-        let (old, known) = (before.node().epoch().0, before.node().committed_members());
+        let old = before.node().epoch().0;
+        let known = before.node().committed_members();
         return Some(format!(
             "{from} has brought {id} from epoch {old} into epoch {epoch}, although {id} has committed the \
              members {known}, without {from}"
@@ -39,7 +41,8 @@ fn why(_: &Cluster, step: &Step<'_>) -> Option<String> {
     ))
 }
 
-/// Whether `voter` knows that `other` is no member: it has committed a group without it, which `other` has not heard of.
+/// Whether `voter` knows that `other` was removed: `voter` has committed a group without `other`, and `other`
+/// has not heard of that group.
 pub(super) fn knows_removal(voter: &MemNode, other: &MemNode) -> bool {
     let is_news = |group: &katakv_core::Group| {
         let own = other.group().filter(|own| own.members.contains(other.id()));
@@ -74,15 +77,16 @@ fn disturbs(step: &Step<'_>) -> bool {
         _ => return false,
     };
     let [voter, other] = [to, from].map(|node| step.before.replica(node).node());
-    // While it has a later group that is not committed, it does not know who is a member.
+    // While the voter has a later group that is not committed, it does not know who is a member.
     let knows = knows_removal(voter, other) && voter.group() == voter.committed_group();
-    // Only a leader that has made it a member since can have given it more than the voter has committed.
+    // If the sender's log goes beyond what the voter has committed, a leader must have made the sender a
+    // member again.
     let is_back = (Some(last.epoch), last.index) > (voter.log().epoch_at(voter.commit()), voter.commit());
     knows && !is_back && step.transition.state.replica(to).node().epoch() > voter.epoch()
 }
 
-/// A voter accepts its removal, although the last committed group has it, and its own log shows that.
-fn leaves_unasked(step: &Step<'_>) -> bool {
+/// Whether a voter accepts its removal, although the last committed group includes it and is in its own log.
+fn accepts_wrong_removal(step: &Step<'_>) -> bool {
     let Some((_, to, Message::Dismissed { .. })) = step.delivered() else {
         return false;
     };

@@ -13,8 +13,9 @@ pub(super) const PROPERTY: Property = Property {
 };
 
 fn why(_: &Cluster, state: &State) -> Option<String> {
-    // A replica that has failed keeps its last state, whatever has become of its disk. A disk that recovery
-    // refuses has no log to compare. Both violate `no valid message is refused`.
+    // Skip a replica that has failed, because it keeps its last state whatever has become of its disk. Also
+    // skip a disk that recovery refuses, because it has no log to compare. Both violate
+    // `no valid message is refused`.
     state
         .all()
         .filter(|replica| !replica.refused() && replica.disk().damage().is_none())

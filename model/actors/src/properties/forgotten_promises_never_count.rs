@@ -16,7 +16,8 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
     why,
     holds: |_, step| {
         let node = step.action.node();
-        // The step itself may enter a later epoch, for which the peers remember nothing yet.
+        // Also check the state before the step, which may enter a later epoch for which the peers remember
+        // nothing yet.
         let had_forgotten = || {
             let was_voter = step.before.replica(node).node().membership().is_voter();
             was_voter && has_forgotten(step.before, node)
@@ -68,7 +69,8 @@ fn is_claim(message: &Message) -> bool {
     )
 }
 
-/// Whether a replica decides to vote for a peer. The vote leaves only once it is synced, and then it hides the forgotten one.
+/// Whether a replica decides to vote for a peer. The property checks the decision, because the vote is sent
+/// only once it is synced, and by then it hides the forgotten vote.
 fn grants_vote(step: &Step<'_>) -> bool {
     let Some((from, to, Message::RequestVote { .. })) = step.delivered() else {
         return false;
@@ -77,7 +79,7 @@ fn grants_vote(step: &Step<'_>) -> bool {
     after.vote == Some(from) && before != after
 }
 
-/// Whether a candidate gets a vote of its epoch, for another log than it has.
+/// Whether a candidate gets a vote of its current epoch that was granted for a different log.
 fn is_vote_for_another_log(step: &Step<'_>) -> bool {
     let Some((_, to, Message::VoteFor { epoch, last })) = step.delivered() else {
         return false;
@@ -86,7 +88,7 @@ fn is_vote_for_another_log(step: &Step<'_>) -> bool {
     matches!(node.role(), Role::Candidate { .. }) && node.epoch() == *epoch && node.log().last() != *last
 }
 
-/// Whether a replica lacks something that a peer remembers.
+/// Whether a replica lacks a vote, an epoch or an entry that a peer remembers it to have claimed.
 pub(super) fn has_forgotten(state: &State, node: NodeId) -> bool {
     let replica = state.replica(node).node();
     // A removed replica gives up what it had acknowledged.
@@ -94,21 +96,22 @@ pub(super) fn has_forgotten(state: &State, node: NodeId) -> bool {
         && lacks_claim(state, node, replica.hard(), replica.log())
 }
 
-/// The same for a disk with this state and log. It may lack an entry that a later leader has replaced.
+/// As `has_forgotten`, for a disk with this hard state and log. The disk may lack an entry that a later
+/// leader has replaced.
 pub(crate) fn lacks_claim(state: &State, node: NodeId, hard: HardState, log: &MemLog) -> bool {
     lacked_claim(state, node, hard, log).is_some()
 }
 
-/// What a replica has claimed, and its disk lacks.
+/// Something that a replica has claimed, but that its disk lacks.
 enum Lacked {
     Entry(EntryId),
     Vote(Epoch),
     Epoch(Epoch),
 }
 
-/// A peer that remembers such a claim, and the claim.
+/// A claim of `node` that `hard` and `log` lack, and the peer that remembers it.
 fn lacked_claim(state: &State, node: NodeId, hard: HardState, log: &MemLog) -> Option<(NodeId, Lacked)> {
-    // Without questions there are no answers, and nothing is remembered.
+    // Without the rollback check, peers remember no claims.
     let is_asked = |peer: &&Arc<Replica>| peer.node().config().limits.recall_attempts > 0;
     state.all().filter(is_asked).find_map(|peer| {
         let PeerClaim {
@@ -120,8 +123,9 @@ fn lacked_claim(state: &State, node: NodeId, hard: HardState, log: &MemLog) -> O
         let lacks_entry = log.epoch_at(durable.index) != Some(durable.epoch)
             && log.last().epoch <= durable.epoch
             && !state.replica(node).past().replaced.contains(&durable);
-        // Where members change, a replica is promoted without some who know of a later campaign from before
-        // its rebuild. That campaign elects nobody (`specs/membership.md`), nor does that of a removed node.
+        // In a scope with moves, a replica can be promoted without the peers that know of a later campaign
+        // from before its rebuild. That campaign elects nobody (`specs/membership.md`, "Why this is safe"),
+        // and neither does the campaign of a removed node.
         let is_void = || {
             state.has_joining_nodes()
                 && (state.replica(node).is_promoted_anew() || !is_member(state, peer.node().id()))

@@ -20,8 +20,8 @@ fn why(cluster: &Cluster, state: &State) -> Option<String> {
     };
     // One bootstrap member may lag with an empty log, because the other two are a quorum. In a scope that
     // begins with a leader, that member must still have its first directory, and every claim that a peer
-    // remembers. A rollback can
-    // leave the first leader so, as a crash before its barrier is synced does.
+    // remembers. A rollback can leave the first leader in that state, and so can a crash before its barrier
+    // is synced.
     let may_lag = |id| {
         cluster.scope.start == Start::Fresh
             || (state.replica(id).past().is_bootstrap_member && !has_forgotten(state, id))

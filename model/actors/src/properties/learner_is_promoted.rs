@@ -15,7 +15,7 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
         by a snapshot",
     why,
     holds: |_, step| {
-        let Some(learner) = passed_over(step.before, step.action) else {
+        let Some(learner) = learner_past_promotion(step.before, step.action) else {
             return true;
         };
         let leader = step.action.node();
@@ -25,7 +25,8 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
 };
 
 fn why(_: &Cluster, step: &Step<'_>) -> Option<String> {
-    let (leader, learner) = (step.action.node(), passed_over(step.before, step.action)?);
+    let leader = step.action.node();
+    let learner = learner_past_promotion(step.before, step.action)?;
     let at = progress(step.before, leader, learner)?.promoted_at;
     Some(format!(
         "{learner} has committed up to its promotion entry (index {at}), and is still a learner: only a new \
@@ -35,7 +36,7 @@ fn why(_: &Cluster, step: &Step<'_>) -> Option<String> {
 
 /// The learner whose report `action` delivers, if no entry of its leader can promote it any more: its
 /// committed log goes past the promotion entry, and it is still a learner.
-pub(super) fn passed_over(before: &State, action: &Action) -> Option<NodeId> {
+pub(super) fn learner_past_promotion(before: &State, action: &Action) -> Option<NodeId> {
     let Action::Deliver { from, to, msg } = action else {
         return None;
     };
@@ -47,15 +48,16 @@ pub(super) fn passed_over(before: &State, action: &Action) -> Option<NodeId> {
     else {
         return None;
     };
-    let (learner, leader) = (before.replica(*from).node(), before.replica(*to).node());
+    let learner = before.replica(*from).node();
+    let leader = before.replica(*to).node();
     let progress = progress(before, *to, *from)?;
     let rebuild_id = *rebuild_id;
     let is_current = learner.epoch() == *epoch
         && leader.epoch() == *epoch
         && learner.membership() == Membership::Learner { rebuild_id }
         && progress.rebuild_id == rebuild_id;
-    // A learner that has restarted takes another id at the first answer, and then gets another entry. Until then it reports
-    // nothing, so this report is from its earlier start.
+    // A learner that has restarted takes a new rebuild id at the first answer to its rollback check, and then
+    // gets a new promotion entry. Until then it reports nothing, so this report is from its earlier start.
     let keeps_its_id = !learner.checks_rollback();
     (is_current && keeps_its_id && progress.promoted_at <= learner.commit().min(*reached)).then_some(*from)
 }

@@ -11,11 +11,13 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
         acknowledged before.",
     source: "Ongaro's thesis, §4.2.1; Michael et al. 2017, Recovering Shared Objects Without Stable Storage",
     why,
-    holds: |_, step| !step.sends(is_of_a_voter) || !is_learner(&step.transition.state, step.action.node()),
+    holds: |_, step| {
+        !step.sends(is_acknowledgement) || !is_learner(&step.transition.state, step.action.node())
+    },
 };
 
 fn why(_: &Cluster, step: &Step<'_>) -> Option<String> {
-    let (to, message) = step.sent(is_of_a_voter)?;
+    let (to, message) = step.sent(is_acknowledgement)?;
     Some(format!(
         "{} sends “{message}” to {to}, although it must stay a learner until it has committed its \
          promotion entry",
@@ -23,6 +25,6 @@ fn why(_: &Cluster, step: &Step<'_>) -> Option<String> {
     ))
 }
 
-fn is_of_a_voter(message: &Message) -> bool {
+fn is_acknowledgement(message: &Message) -> bool {
     message.class() == MessageClass::Acknowledgement
 }

@@ -10,11 +10,11 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
         is committed in its log. It cannot know how it has voted before.",
     source: "Ongaro's thesis, §4.2.1; Michael et al. 2017, Recovering Shared Objects Without Stable Storage",
     why,
-    holds: |_, step| !step.sends(is_of_a_voter) || !is_learner(&step.transition.state, step.action.node()),
+    holds: |_, step| !step.sends(is_vote) || !is_learner(&step.transition.state, step.action.node()),
 };
 
 fn why(_: &Cluster, step: &Step<'_>) -> Option<String> {
-    let (to, message) = step.sent(is_of_a_voter)?;
+    let (to, message) = step.sent(is_vote)?;
     Some(format!(
         "{} sends “{message}” to {to}, although it must stay a learner until it has committed its \
          promotion entry",
@@ -22,6 +22,6 @@ fn why(_: &Cluster, step: &Step<'_>) -> Option<String> {
     ))
 }
 
-fn is_of_a_voter(message: &Message) -> bool {
+fn is_vote(message: &Message) -> bool {
     message.class() == MessageClass::Vote
 }

@@ -27,7 +27,8 @@ fn why(cluster: &Cluster, state: &State) -> Option<String> {
 
 /// What is wrong with the leader's report about `level` of the entry `at`.
 fn wrong_status(cluster: &Cluster, node: &MemNode, at: EntryId, level: AckLevel) -> Option<String> {
-    let (id, commit) = (node.id(), node.commit());
+    let id = node.id();
+    let commit = node.commit();
     let owner = |index| node.log().epoch_at(index);
     let has_it = owner(at.index) == Some(at.epoch);
     let followers = node.followers().filter(|(peer, _)| node.members().counts(*peer));

@@ -1,6 +1,7 @@
 //! The built-in properties as Stateright sees them: invariants as `always`, and witnesses as `sometimes`.
 //!
-//! Each name costs Stateright a look-up in every state, which is about 1 % of a search. So it gets a few invariants by name, and all others as one.
+//! Each named property costs Stateright a look-up in every state, which is about 1 % of a search. So
+//! Stateright gets a few invariants by name, and all the others as one property.
 
 use super::witnesses::{self, Seen};
 use super::{FLAGGED, bits, observe, reasons, violated};
@@ -36,7 +37,7 @@ macro_rules! conditions {
 
 type Condition<M> = fn(&M, &<M as Model>::State) -> bool;
 
-/// A model that decides the properties of a [`Listed`], each by its index.
+/// A model that evaluates the properties of a [`Listed`], each by its index.
 pub trait PropertyChecker: Model {
     /// Whether the invariant holds.
     fn holds(&self, index: usize, state: &Self::State) -> bool;
@@ -46,7 +47,8 @@ pub trait PropertyChecker: Model {
 }
 
 impl Listed {
-    /// Lists these groups of invariants, each as a name and its [`bits`], and one more for all the others. Only ten groups count.
+    /// Lists these groups of invariants, each as a name and its [`bits`], and one more group for all other
+    /// invariants. Groups after the tenth get no name of their own.
     pub fn of_groups(cluster: &Cluster, groups: impl IntoIterator<Item = (&'static str, u64)>) -> Listed {
         let mut always = Vec::from_iter(groups.into_iter().filter(|(_, bits)| *bits != 0).take(NAMED_MAX));
         let own = (!cluster.watchers.is_empty()).then_some(("your own properties", FLAGGED));
@@ -68,7 +70,7 @@ impl Listed {
                 is_shown_by,
                 is_found: AtomicBool::new(false),
             }),
-            // Stateright's properties see no steps.
+            // Stateright's properties cannot see steps.
             Seen::InStep(_) => None,
         });
         Listed {
@@ -118,7 +120,8 @@ impl Cluster {
         }
     }
 
-    /// A sentence for each built-in property that `state` violates. It tells what is behind "every other property".
+    /// A sentence for each built-in property that `state` violates. Use this to see which property is behind
+    /// "every other property".
     pub fn violations(&self, state: &State) -> Vec<String> {
         reasons(self, state, violated(self, state))
     }

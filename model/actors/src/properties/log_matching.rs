@@ -13,7 +13,7 @@ pub(super) const PROPERTY: Property = Property {
 
 fn why(_: &Cluster, state: &State) -> Option<String> {
     pairs(state).find_map(|(one, other)| {
-        // By index, because the two may have dropped different numbers of entries.
+        // Compare by index, because the two logs may have compacted different numbers of entries.
         let shorter = one.log().last().index.min(other.log().last().index);
         let is_common = |at: &Index| one.log().epoch_at(*at) == other.log().epoch_at(*at);
         let in_common = (1..=shorter.0).rev().map(Index).find(is_common)?;

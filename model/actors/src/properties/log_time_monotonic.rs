@@ -29,7 +29,7 @@ fn why(cluster: &Cluster, state: &State) -> Option<String> {
     })
 }
 
-/// This does not ask `Op::since_ms`, because a bug there would hide itself.
+/// Whether an entry carries a time. This does not call `Op::since_ms`, because a bug there would hide itself.
 fn has_time(payload: &Payload) -> bool {
     let has_ttl = |op: &Op| match op {
         Op::PutWithTtl { .. } => true,

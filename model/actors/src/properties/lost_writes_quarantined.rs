@@ -11,8 +11,8 @@ pub(super) const PROPERTY: Property = Property {
     why,
 };
 
-/// Only level leader counts: writes of the other levels are never lost, and may be acknowledged before the
-/// leader's own disk has them.
+/// Checks only writes at level `leader`. Writes at the other levels are never lost, and may be acknowledged
+/// before the leader's own disk has them.
 fn why(cluster: &Cluster, state: &State) -> Option<String> {
     if !cluster.scope.limits.quarantine {
         return None;
@@ -28,10 +28,12 @@ fn why(cluster: &Cluster, state: &State) -> Option<String> {
     })
 }
 
-/// Where the replica that acknowledged a write does not have it any more.
+/// Says where the replica that acknowledged a write lacks it: in memory or on disk. `None` if both have the
+/// write.
 fn missing_from(cluster: &Cluster, state: &State, ack: &Ack) -> Option<&'static str> {
     let replica = state.replica(ack.node);
-    let (node, disk) = (replica.node(), replica.disk());
+    let node = replica.node();
+    let disk = replica.disk();
     let contains = |quarantine: &[Entry]| {
         let is_it = |entry: &Entry| entry.id == ack.at && is_payload_of(cluster, &entry.payload, ack);
         quarantine.iter().any(is_it)

@@ -80,21 +80,21 @@ pub use queries::{holds_write, is_member};
 pub(crate) use steps::{may_demand_effect, violations_after};
 pub use wrong_value::wrong_value;
 
-/// What must hold in every state.
+/// An invariant: a condition that must hold in every state.
 pub struct Property {
-    /// Its name.
+    /// The property's name.
     pub name: &'static str,
-    /// What it says, in full sentences.
+    /// What the property says, in full sentences.
     pub description: &'static str,
-    /// Where it comes from.
+    /// The paper or the principle that the property comes from.
     pub source: &'static str,
-    /// Why it does not hold: one sentence that names replicas and entries, without its full stop. `None` if
-    /// it holds.
+    /// Explains a violation in one sentence that names replicas and entries, without its full stop. Returns
+    /// `None` if the property holds.
     pub why: fn(&Cluster, &State) -> Option<String>,
 }
 
 impl Property {
-    /// Whether it holds in a state.
+    /// Whether the property holds in a state.
     pub fn holds(&self, cluster: &Cluster, state: &State) -> bool {
         (self.why)(cluster, state).is_none()
     }
@@ -176,7 +176,8 @@ pub fn violated(cluster: &Cluster, state: &State) -> u64 {
     violated
 }
 
-/// The same, and records them and the witnesses in `cluster`. The highest bit is for a flagged state.
+/// As [`violated`], and also records the violations and the state's witnesses in `cluster`. The highest bit
+/// is set for a flagged state.
 pub fn observe(cluster: &Cluster, state: &State) -> u64 {
     let violated = violated(cluster, state);
     cluster.observed.violated.set_where(violated.into(), |_| true);
@@ -208,7 +209,7 @@ pub fn bits(names: &[&str]) -> u64 {
     named.map(|place| 1 << place).sum()
 }
 
-/// The names behind such bits.
+/// The names of the properties whose bits are set.
 pub fn names(bits: u64) -> Vec<&'static str> {
     let is_set = |(place, _): &(usize, &Property)| bits >> place & 1 == 1;
     ALL.iter()

@@ -24,7 +24,8 @@ fn why(cluster: &Cluster, state: &State) -> Option<String> {
         let copies = copies(members).max(copies(members.finished()));
         let promised = if ack.level == AckLevel::All { 3 } else { 2 };
         (copies < promised).then(|| {
-            let (write, level) = (write_text(ack), ack.level);
+            let write = write_text(ack);
+            let level = ack.level;
             let without = listed(members.all().filter(|node| !has_it(node)));
             format!(
                 "{write} was acknowledged at level {level}, and is on only {copies} of the disks of the \

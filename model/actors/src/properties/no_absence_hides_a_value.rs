@@ -1,5 +1,6 @@
-//! A node asks `confirms` before it passes a request with an absence to `step`. That is a function of one replica's
-//! state, so this property asks it about every state in which a client may have found the key absent.
+//! A node calls `confirms` before it gives `step` a request that relies on a key having stayed absent.
+//! `confirms` depends only on one replica's state, so this property calls it for every entry after which a
+//! client may have found the key absent.
 
 use super::oracle::Oracle;
 use super::queries::{entries, nodes};
@@ -20,7 +21,8 @@ fn why(cluster: &Cluster, state: &State) -> Option<String> {
     }
     let key = cluster.key();
     nodes(state).find_map(|node| {
-        let (mut oracle, mut absent_at) = (Oracle::default(), Vec::new());
+        let mut oracle = Oracle::default();
+        let mut absent_at = Vec::new();
         for entry in entries(state, node.log(), node.log().last().index) {
             oracle.apply(entry);
             if !oracle.data.contains_key(key) {

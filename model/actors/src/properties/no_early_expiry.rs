@@ -25,7 +25,8 @@ fn why(cluster: &Cluster, step: &Step<'_>) -> Option<String> {
         ));
     }
     let (at, accepted_ms) = expired_early(cluster, step)?;
-    let (id, ttl) = (step.action.node(), cluster.scope.ttl?);
+    let id = step.action.node();
+    let ttl = cluster.scope.ttl?;
     Some(format!(
         "{id} has accepted {at} at the time {accepted_ms} of its clock, with a TTL of {ttl}, and expires it \
          at the time {}",
@@ -33,8 +34,8 @@ fn why(cluster: &Cluster, step: &Step<'_>) -> Option<String> {
     ))
 }
 
-/// A leader that can expire keys can also remove them out of turn. Returns a key that such a removal would delete
-/// before its deadline, or after a client has written it again.
+/// Returns a key that a leader's removal for a waiting request would delete before its deadline, or after a
+/// client has written it again. A leader that can expire keys can also remove them out of turn in this way.
 fn removed_early(cluster: &Cluster, step: &Step<'_>) -> Option<Bytes> {
     let Action::Expire { node } = step.action else {
         return None;
@@ -68,9 +69,11 @@ fn expired_early(cluster: &Cluster, step: &Step<'_>) -> Option<(EntryId, u64)> {
     let (Action::Expire { node }, Some(ttl)) = (step.action, cluster.scope.ttl) else {
         return None;
     };
-    let (state, clock_ms) = (&step.transition.state, step.before.replica(*node).clock_ms());
+    let state = &step.transition.state;
+    let clock_ms = step.before.replica(*node).clock_ms();
     let log = state.replica(*node).node().log();
-    // What counts is what the entry will remove. The entries before it need not be applied yet.
+    // Check what the expiry entry will remove once it is applied. The entries before it need not be applied
+    // yet.
     let too_early = |expiry: &Entry, time_ms: u64| {
         let before = Oracle::replay(entries(state, log, expiry.id.index.previous()));
         before.due(time_ms).find_map(|(value, version)| {
@@ -78,7 +81,7 @@ fn expired_early(cluster: &Cluster, step: &Step<'_>) -> Option<(EntryId, u64)> {
                 .write_of(value)
                 .filter(|_| version.epoch == expiry.id.epoch)?;
             let place = History::first_clock(&cluster.scope, version.epoch) + usize::from(write);
-            // The client actor's writes all count from 0.
+            // The client actor's writes have no recorded time: their TTLs all count from 0.
             let accepted_ms = *state.history.accepted_at_ms.get(place).unwrap_or(&0);
             (clock_ms < accepted_ms + u64::from(ttl)).then_some((*version, accepted_ms))
         })

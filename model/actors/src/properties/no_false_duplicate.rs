@@ -16,12 +16,13 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
     why,
     holds: |cluster, step| {
         cluster.scope.start != Start::Registered
-            || answers(step).all(|(request, at, done)| is_true(step, request, at, done))
+            || answers(step).all(|(request, at, done)| is_correct_answer(step, request, at, done))
     },
 };
 
 fn why(_: &Cluster, step: &Step<'_>) -> Option<String> {
-    let (request, at, _) = answers(step).find(|(request, at, done)| !is_true(step, *request, *at, *done))?;
+    let (request, at, _) =
+        answers(step).find(|(request, at, done)| !is_correct_answer(step, *request, *at, *done))?;
     let state = &step.transition.state;
     let node = state.replica(step.action.node()).node();
     Some(format!(
@@ -46,7 +47,7 @@ fn answers(step: &Step<'_>) -> impl Iterator<Item = (RequestId, EntryId, bool)> 
     })
 }
 
-fn is_true(step: &Step<'_>, request: RequestId, at: EntryId, done: bool) -> bool {
+fn is_correct_answer(step: &Step<'_>, request: RequestId, at: EntryId, done: bool) -> bool {
     let state = &step.transition.state;
     let node = state.replica(step.action.node()).node();
     let is_at_leader = done && state.history.levels[request.0 as usize] == AckLevel::Leader;

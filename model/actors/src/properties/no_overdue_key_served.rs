@@ -1,5 +1,5 @@
-//! A node asks `awaits_expiry` before it passes a request to `step`. That is a function of one replica's state
-//! and clock, so this property tries each kind of request at every replica, in every state.
+//! A node calls `awaits_expiry` before it passes a request to `step`. The result depends only on one
+//! replica's state and clock, so this property tries each kind of request at every replica, in every state.
 
 use super::{Cluster, Property, State};
 use crate::world::mutation::{MemNode, NO_REQUESTER, step};

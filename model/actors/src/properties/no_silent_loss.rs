@@ -18,14 +18,16 @@ fn why(cluster: &Cluster, state: &State) -> Option<String> {
         nodes(state).find_map(|node| {
             if matches!(session_answer(cluster, node, ack), SessionRead::Lost(_)) {
                 let other = nodes(state).find(|other| has_applied(cluster, state, other, ack))?;
-                let (id, other) = (node.id(), other.id());
+                let id = node.id();
+                let other = other.id();
                 return Some(format!(
                     "{id} would answer that {} is LOST, and {other} has applied it",
                     write_text(ack)
                 ));
             }
             is_lost(cluster, state, node, ack).then(|| {
-                let (id, write) = (node.id(), write_text(ack));
+                let id = node.id();
+                let write = write_text(ack);
                 format!("{id} has committed past the index of {write} without it, and would not answer LOST")
             })
         })

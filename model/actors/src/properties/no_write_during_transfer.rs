@@ -11,7 +11,8 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
     why,
     holds: |_, step| {
         step.replica().is_none_or(|(before, after)| {
-            let (before, after) = (before.node(), after.node());
+            let before = before.node();
+            let after = after.node();
             let is_transferring = before.transfer_target().and(after.transfer_target()).is_some();
             let last = before.log().last().index;
             let mut appended = after.log().all().iter().filter(|entry| entry.id.index > last);

@@ -1,5 +1,5 @@
-//! What applying a log amounts to, implemented a second time: naively, from the words of the specification,
-//! and without the protocol's code. Only a mistake in the specification itself can be in both.
+//! A second, naive implementation of applying a log. It follows the text of the specification and shares no
+//! code with the protocol, so only a mistake in the specification itself can be in both.
 
 use katakv_core::{
     Bytes, ClientRecord, ClientTable, Condition, Entry, EntryId, MemStore, Op, Outcome, Payload, Store,
@@ -25,11 +25,11 @@ pub struct Oracle {
 /// What is known of a client.
 #[derive(Default)]
 struct ExpectedClient {
-    /// Its last entry.
+    /// The client's last entry.
     last: EntryId,
-    /// The highest sequence number up to which it is done.
+    /// The highest sequence number up to which the client needs no results.
     done: u64,
-    /// Its writes by sequence number, and their entries.
+    /// The entry of each of the client's writes, by sequence number.
     writes: BTreeMap<u64, EntryId>,
 }
 
@@ -78,7 +78,7 @@ impl Oracle {
     }
 
     /// The time, the deadlines and the client table in words: as they should be, and as `store` has them.
-    pub(crate) fn facts_beside(&self, store: &MemStore) -> [Vec<String>; 2] {
+    pub(crate) fn expected_and_found(&self, store: &MemStore) -> [Vec<String>; 2] {
         let time = |ms| format!("the time {ms}");
         let deadline = |key, at| format!("the deadline {at} of {key}");
         let client =
@@ -105,7 +105,7 @@ impl Oracle {
         [expected, found]
     }
 
-    /// A key with a TTL that `store` lacks before it is due, in words.
+    /// Describes a key with a TTL that `store` lacks although the key is not due yet.
     pub(crate) fn gone_early(&self, store: &MemStore) -> Option<String> {
         let time = self.clock_ms;
         let mut deadlines = self.deadlines.iter();
@@ -154,7 +154,7 @@ impl Oracle {
         }
     }
 
-    /// Removes one key at a time: the first of those that have been due for the longest.
+    /// Removes up to `keys_max` due keys, one at a time: by deadline, and then by key.
     fn expire(&mut self, time_ms: u64, keys_max: u32) {
         self.clock_ms = self.clock_ms.max(time_ms);
         for _ in 0..keys_max {
@@ -219,7 +219,7 @@ impl Oracle {
         Outcome::Incremented { value }
     }
 
-    /// No scope has long values.
+    /// Appends `end` to the value. This checks no limit on the length, because no scope has long values.
     fn extend(&mut self, version: EntryId, key: &Bytes, end: &Bytes) -> Outcome {
         let mut value = self.data.get(key).map_or(Vec::new(), |(value, _)| value.to_vec());
         value.extend_from_slice(end);

@@ -12,7 +12,7 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
     why,
     holds: |_, step| {
         let epoch = |state: &State| Some(state.router()?.directory.elected()?.epoch);
-        // They are sorted, so two results of one epoch are neighbours.
+        // The results are sorted, so two results of one epoch are neighbours.
         let published = &step.transition.state.history.published;
         let is_unique = published
             .array_windows()
@@ -25,7 +25,9 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
 fn why(_: &Cluster, step: &Step<'_>) -> Option<String> {
     let mut pairs = step.transition.state.history.published.array_windows();
     if let Some([one, other]) = pairs.find(|[one, next]| one.epoch == next.epoch) {
-        let (epoch, one, other) = (one.epoch.0, one.leader, other.leader);
+        let epoch = one.epoch.0;
+        let one = one.leader;
+        let other = other.leader;
         return Some(format!(
             "both {one} and {other} are published as the leader of epoch {epoch}"
         ));
@@ -36,7 +38,8 @@ fn why(_: &Cluster, step: &Step<'_>) -> Option<String> {
             format!("{} in epoch {}", it.leader, it.epoch.0)
         })
     };
-    let (old, new) = (known(step.before), known(&step.transition.state));
+    let old = known(step.before);
+    let new = known(&step.transition.state);
     Some(format!(
         "the last election that the router knows has gone back from {old} to {new}"
     ))

@@ -1,4 +1,5 @@
-//! What properties and witnesses ask of a state, and how their reasons name entries and writes.
+//! Queries that properties and witnesses run on a state, and the text for entries and writes in their
+//! explanations.
 
 use crate::cluster::Cluster;
 use crate::cluster::state::State;
@@ -18,8 +19,8 @@ pub(super) fn nodes(state: &State) -> impl Iterator<Item = &MemNode> {
     state.all().map(|replica| replica.node())
 }
 
-/// Whether a replica is being rebuilt. The history records a lost disk, whatever the replica says. After its
-/// disk has gone back, a replica finds out by itself.
+/// Whether a replica is being rebuilt. For a lost disk this goes by the history, whatever the replica says.
+/// After a rollback it goes by the replica, which has to find that out by itself.
 pub(super) fn is_learner(state: &State, node: NodeId) -> bool {
     state.history.is_rebuilding(node) || !state.replica(node).node().membership().is_voter()
 }
@@ -34,13 +35,14 @@ pub(crate) fn is_recovering(state: &State, node: NodeId) -> bool {
             || checks_rollback)
 }
 
-/// Each two of them, once.
+/// Each pair of replicas, once.
 pub(super) fn pairs(state: &State) -> impl Iterator<Item = (&MemNode, &MemNode)> {
     let with_later = move |(place, one)| nodes(state).skip(place + 1).map(move |other| (one, other));
     nodes(state).enumerate().flat_map(with_later)
 }
 
-/// The last group that any replica has committed, with the index of its entry. All may have restarted, and not know it any more.
+/// The last group that any replica has committed, with the index of its entry. It counts even if all replicas
+/// have restarted since, and no longer know that it is committed.
 pub(super) fn last_committed_group(state: &State) -> Option<(Index, Members)> {
     state.all().filter_map(|replica| replica.has_committed()).max()
 }
@@ -58,7 +60,7 @@ pub fn is_member(state: &State, node: NodeId) -> bool {
     last_committed_members(state).contains(node) || later.any(|group| group.members.contains(node))
 }
 
-/// Those that lead, each in its epoch.
+/// The replicas that lead, in whichever epoch.
 pub(super) fn leaders(state: &State) -> impl Iterator<Item = (&MemNode, &Leadership)> {
     nodes(state).filter_map(|node| match node.role() {
         Role::Leader(leadership) => Some((node, leadership)),
@@ -112,7 +114,7 @@ pub(super) fn is_payload_of(cluster: &Cluster, payload: &Payload, ack: &Ack) -> 
     payload.ops().iter().any(|op| cluster.is_op_of(op, ack.write))
 }
 
-/// On how many synced disks the acknowledged write is.
+/// The number of synced disks that have the acknowledged write.
 pub(super) fn synced_copies(cluster: &Cluster, state: &State, ack: &Ack) -> usize {
     let has_copy = |replica: &&Replica| holds_write(cluster, state, replica.disk().log(), ack);
     state.all().map(|replica| &**replica).filter(has_copy).count()

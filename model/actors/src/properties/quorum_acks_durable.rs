@@ -33,8 +33,9 @@ fn why(cluster: &Cluster, state: &State) -> Option<String> {
                 "{write} was acknowledged at level {level} and is on {copies} of 3 synced disks{voters}"
             ));
         }
-        // A retry may be acknowledged in a later epoch than that of its entry. The leader of an epoch in between never serves.
-        // The reason is that a leader serves only once its barrier is committed.
+        // A retry may be acknowledged in a later epoch than that of its entry. The leader of an epoch in
+        // between may lack the entry, but never serves.
+        // A leader serves only once its barrier is committed.
         let is_between = |leader: &MemNode| {
             state.history.idempotent_writes.retries > 0
                 && !leader.serving()
@@ -59,8 +60,8 @@ fn without(cluster: &Cluster, state: &State, ack: &Ack) -> Vec<NodeId> {
     without.map(|replica| replica.node().id()).collect()
 }
 
-/// On how many synced disks such a write must be. A lost disk takes one copy until its replica is a voter
-/// again, and a disk that goes back may take one, too, for as long.
+/// The number of synced disks that must have the acknowledged write. A lost disk excuses one copy until its
+/// replica is a voter again. A disk that has gone back may excuse one for just as long.
 fn copies_promised(cluster: &Cluster, state: &State, ack: &Ack) -> usize {
     let copies = match ack.level {
         AckLevel::All => REPLICAS,
@@ -76,12 +77,14 @@ fn copies_promised(cluster: &Cluster, state: &State, ack: &Ack) -> usize {
         };
         has_lost_it && is_member(state, node.id())
     };
-    // Disks that are lost together get one excuse. So such a scope shows what the promise does not cover.
+    // Disks that are lost at once excuse only one copy together, so that such a scope shows what the
+    // guarantee does not cover.
     let excused_max = if cluster.scope.losses_at_once { 1 } else { REPLICAS };
     copies.saturating_sub(state.all().filter(is_excused).take(excused_max).count())
 }
 
-/// Whether the write comes after the entry that promotes this learner. Then its lost disk did not have it.
+/// Whether the write comes after the learner's promotion entry. If so, the learner's lost disk never had the
+/// write.
 fn follows_promotion(cluster: &Cluster, state: &State, learner: &Replica, ack: &Ack) -> bool {
     let Membership::Learner { rebuild_id } = learner.node().membership() else {
         return false;

@@ -18,7 +18,8 @@ fn why(cluster: &Cluster, state: &State) -> Option<String> {
     state.history.acks.iter().find_map(|ack| {
         let answers = |node: &&_| session_answer(cluster, node, ack) == SessionRead::Answer;
         nodes(state).filter(answers).find_map(|node| {
-            let (id, key) = (node.id(), cluster.key());
+            let id = node.id();
+            let key = cluster.key();
             if !has_applied(cluster, state, node, ack) {
                 let write = write_text(ack);
                 return Some(format!(

@@ -26,7 +26,7 @@ fn wrong_fate(cluster: &Cluster, state: &State, node: &MemNode, id: EntryId) -> 
     let fate = cluster.rules.fate(node.log(), applied, id);
     let acked = |id| quorum_acks(state).any(|ack| ack.at == id);
     let wrong = match fate {
-        // That it stays committed is covered by the properties of leaders.
+        // The properties about leaders check that a committed entry stays committed.
         Fate::Committed if !has(node.log(), id) || id.index > node.commit() => {
             "which its committed log does not hold".to_owned()
         }
@@ -59,7 +59,7 @@ fn listed_entries(state: &State) -> impl Iterator<Item = EntryId> {
             .chain(state.all().map(|replica| replica.disk().log()))
     };
     let in_logs = logs().enumerate().flat_map(move |(place, log)| {
-        // Each entry once: most of them are in all six logs.
+        // List each entry once, because most entries are in all six logs.
         let lists = |log: &MemLog, id: EntryId| log.entry(id.index).is_some_and(|entry| entry.id == id);
         let is_new = move |id: &EntryId| !logs().take(place).any(|earlier| lists(earlier, *id));
         log.all().iter().map(|entry| entry.id).filter(is_new)
@@ -69,7 +69,8 @@ fn listed_entries(state: &State) -> impl Iterator<Item = EntryId> {
     in_logs.chain(dropped).chain(acknowledged)
 }
 
-/// A replica that holds the entry and can still win an election, and the end of the log with which it can.
+/// A replica that holds the entry and can still win an election, and the last entry of the log with which it
+/// can win.
 fn electable_holder<'a>(cluster: &Cluster, state: &'a State, id: EntryId) -> Option<(&'a MemNode, EntryId)> {
     state.all().find_map(|holder| {
         let logs = [holder.node().log(), holder.disk().log()];
@@ -87,11 +88,11 @@ pub(super) fn can_win(cluster: &Cluster, state: &State, candidate: &MemNode, las
         && electors(cluster, candidate).quorum(|id| would_vote(state, id, own, last))
 }
 
-/// By whose votes a replica wins such an election, and which it needs.
+/// Describes the votes with which `candidate` can win an election, and the majority that it needs.
 pub(super) fn votes_text(cluster: &Cluster, state: &State, candidate: &MemNode, last: EntryId) -> String {
     let electors = electors(cluster, candidate);
     let votes = |id: &NodeId| electors.counts(*id) && would_vote(state, *id, candidate.id(), last);
-    // `would_vote` goes by the disk.
+    // `would_vote` goes by the synced log, so a voter with a fresher log in memory would have to crash first.
     let name = |id: NodeId| {
         if id != candidate.id() && state.replica(id).node().log().last() > last {
             return format!("{id} (after a crash that takes its unsynced entries)");
@@ -123,10 +124,11 @@ fn would_vote(state: &State, id: NodeId, candidate: NodeId, last: EntryId) -> bo
     is_voter(state, id) && (id == candidate || state.replica(id).disk().log().last() <= last)
 }
 
-/// A disk that has forgotten a claim is as good as lost.
+/// Whether a replica can vote. A disk that has forgotten a claim counts as lost.
 fn is_voter(state: &State, id: NodeId) -> bool {
-    let (node, disk) = (state.replica(id).node(), state.replica(id).disk());
-    // Its disk stands for it here, and may still lack what its memory has got again.
+    let node = state.replica(id).node();
+    let disk = state.replica(id).disk();
+    // Go by the disk, which may still lack what the replica has received again in memory.
     if state.history.has_lost_disk(id)
         && (!disk.hard().membership.is_voter() || lacks_claim(state, id, disk.hard(), disk.log()))
     {
@@ -135,7 +137,8 @@ fn is_voter(state: &State, id: NodeId) -> bool {
     let may_start_over = state.history.has_gone_back(id) || state.has_joining_nodes();
     let starts_over = may_start_over
         && ((node.is_new() && state.history.has_gone_back(id)) || !node.membership().is_voter());
-    // A replica that lacks a claim for no such reason has made a false one, and that is no excuse.
+    // Without a lost disk or a move, a replica that lacks a claim has made a false one. It still counts as a
+    // voter.
     let may_forget = state.history.has_lost_disk(id) || state.has_joining_nodes();
     !(state.history.is_rebuilding(id) || (may_forget && has_forgotten(state, id)) || starts_over)
 }

@@ -23,7 +23,8 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
 
 fn why(_: &Cluster, step: &Step<'_>) -> Option<String> {
     let (before, after) = step.replica()?;
-    let (id, epoch) = (before.node().id(), before.node().epoch());
+    let id = before.node().id();
+    let epoch = before.node().epoch();
     let harm = if after.node().leader().is_some() {
         format!("still leads epoch {}", epoch.0)
     } else if after.node().hard() != before.node().hard() {
@@ -35,7 +36,7 @@ fn why(_: &Cluster, step: &Step<'_>) -> Option<String> {
     Some(format!("{id} had to step down, and {harm}"))
 }
 
-/// The index of a write that has waited, and whose client is not told that its fate is unknown.
+/// The index of a pending write whose client the step does not tell that the write's fate is unknown.
 fn untold_write(step: &Step<'_>) -> Option<Index> {
     let (Role::Leader(leadership), _) = step.roles()? else {
         return None;

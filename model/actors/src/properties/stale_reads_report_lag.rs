@@ -18,14 +18,16 @@ fn why(cluster: &Cluster, state: &State) -> Option<String> {
     nodes(state).find_map(|node| wrong_reply(cluster, node))
 }
 
-/// What is wrong with the replica's reply. Other properties cover that applied entries are committed, and
-/// that the store is what they make.
+/// What is wrong with the replica's reply. Other properties check that applied entries are committed, and
+/// that the store matches them.
 fn wrong_reply(cluster: &Cluster, node: &MemNode) -> Option<String> {
     let key = cluster.key();
     let Reply::StaleValue { value, at, lag, .. } = cluster.rules.stale_read(node, key) else {
         return None;
     };
-    let (id, applied, last) = (node.id(), node.applied(), node.log().last());
+    let id = node.id();
+    let applied = node.applied();
+    let last = node.log().last();
     if !node.membership().is_voter() {
         return Some(format!("{id} is a learner and would answer a stale read"));
     }

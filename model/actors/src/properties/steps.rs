@@ -20,10 +20,9 @@ pub(super) struct StepProperty {
     pub(super) name: &'static str,
     pub(super) description: &'static str,
     pub(super) source: &'static str,
-    /// What has happened in a step of which it does not hold: one sentence that names replicas and entries,
-    /// without its full stop.
+    /// Explains a violating step in one sentence that names replicas and entries, without its full stop.
     pub(super) why: fn(&Cluster, &Step<'_>) -> Option<String>,
-    /// Whether it holds of a step.
+    /// Whether the property holds for a step.
     pub(super) holds: fn(&Cluster, &Step<'_>) -> bool,
 }
 
@@ -73,7 +72,7 @@ fn why_broken(state: &State, index: usize) -> Option<String> {
 pub(crate) fn may_demand_effect(before: &State, action: &Action) -> bool {
     /// How many of [`ALL`] the condition below accounts for. Any further property sees every such delivery.
     const ACCOUNTED_FOR: usize = 16;
-    ALL.len() != ACCOUNTED_FOR || learner_is_promoted::passed_over(before, action).is_some()
+    ALL.len() != ACCOUNTED_FOR || learner_is_promoted::learner_past_promotion(before, action).is_some()
 }
 
 impl Property {

@@ -1,9 +1,9 @@
-//! Each step of a replica is some actions of the proved protocol.
+//! Refinement: each step of a replica corresponds to zero or more actions of the proved protocol.
 
 use super::{Cluster, Property, State};
 use katakv_model_proof::refinement;
 
-/// Only a cluster [with refinement](Cluster::with_refinement) can violate it.
+/// The refinement property. Only a cluster [with refinement](Cluster::with_refinement) can violate it.
 pub const PROPERTY: Property = Property {
     name: refinement::NAME,
     description: "Each step of a replica is some actions of the protocol that `katakv-model prove` proves, or none. \

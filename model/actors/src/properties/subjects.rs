@@ -1,4 +1,5 @@
-//! What each property is about. Where that never occurs the property says nothing, and is *not exercised*.
+//! The *subject* of each property: the situation that the property is about. If the subject never occurs in a
+//! search, the property holds vacuously, and is reported as *not exercised*.
 
 use super::queries::{has_applied, last_committed_members, leader_acks, nodes, quorum_acks};
 use super::witnesses::{self, Seen};
@@ -11,9 +12,9 @@ use katakv_model_proof::refinement;
 use std::sync::LazyLock;
 
 struct Subject {
-    /// The properties that are about it.
+    /// The properties that are about this subject.
     of: &'static [&'static str],
-    /// A search does not look for what its scope cannot have.
+    /// Whether the subject can occur in a scope. A search looks for it only if it can.
     is_possible: fn(&Scope) -> bool,
     seen: Seen,
 }
@@ -276,7 +277,8 @@ static ALL: LazyLock<Vec<Subject>> = LazyLock::new(|| {
     ]
 });
 
-/// The subjects that a search of `scope` looks for, as bits. They fit, because each has a property of its own.
+/// The subjects that a search of `scope` looks for, as bits. They fit in a `u128`, because each subject has a
+/// property of its own.
 pub(crate) fn possible(scope: &Scope) -> u128 {
     let subjects = ALL.iter().rev();
     subjects.fold(0, |bits, subject| {
@@ -284,7 +286,7 @@ pub(crate) fn possible(scope: &Scope) -> u128 {
     })
 }
 
-/// Records the subjects that occur, among those that have not so far.
+/// Records each subject that `is_seen` recognises and that has not occurred before.
 pub(super) fn observe(cluster: &Cluster, is_seen: impl Fn(Seen) -> bool) {
     let subjects = &cluster.observed.subjects;
     subjects.set_where(cluster.possible_subjects, |place| is_seen(ALL[place].seen));

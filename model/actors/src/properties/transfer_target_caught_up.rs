@@ -20,10 +20,8 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
             else {
                 return true;
             };
-            let (leader, disk) = (
-                state.replica(step.action.node()).node(),
-                state.replica(*to).disk(),
-            );
+            let leader = state.replica(step.action.node()).node();
+            let disk = state.replica(*to).disk();
             // The leader may not know yet that the target has lost records. Such a replica does not campaign.
             let is_caught_up = is_recovering(state, *to)
                 || disk.hard().epoch > leader.epoch()

@@ -5,10 +5,10 @@ use crate::world::scope::Scope;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
-/// Between the name of a scope and its other bounds.
+/// Separates the name of a scope from its changed bounds.
 const WITH: &str = " with ";
 
-/// The longest text of bounds.
+/// The maximum length of bounds as text.
 const BYTES_MAX: usize = 2_000;
 
 /// Keys that a user may try for the size of the cluster. A key of similar spelling would be a wrong hint.
@@ -27,7 +27,7 @@ const CLUSTER_SIZES: [&str; 7] = [
 #[error("{0}")]
 pub struct ScopeError(pub(super) String);
 
-/// Splits the name of a scope into that of a built-in one, and its other bounds.
+/// Splits the name of a scope into the name of a built-in scope and the changed bounds.
 pub(super) fn split(name: &str) -> (&str, &str) {
     match name.to_ascii_lowercase().find(WITH) {
         Some(at) => (&name[..at], &name[at + WITH.len()..]),
@@ -43,7 +43,8 @@ pub(super) fn parse(text: &str) -> Result<Map<String, Value>, ScopeError> {
     let mut table = String::new();
     for piece in text.split_inclusive(['=', ',', '[', ']', '{', '}']) {
         let word = piece.trim_end_matches(['=', ',', '[', ']', '{', '}']);
-        let (end, word) = (&piece[word.len()..], word.trim());
+        let end = &piece[word.len()..];
+        let word = word.trim();
         table += &match word.starts_with(char::is_alphabetic) && !["true", "false"].contains(&word) {
             true => format!("{word:?}{end}"),
             false => piece.to_owned(),
@@ -58,12 +59,12 @@ pub(super) fn parse(text: &str) -> Result<Map<String, Value>, ScopeError> {
     }
 }
 
-/// A key may be in any case, and have `-` for `_`.
+/// Normalizes a key, which the user may write in any case, and with `-` for `_`.
 pub(super) fn plain_key(key: &str) -> String {
     key.to_lowercase().replace('-', "_")
 }
 
-/// The scope with these bounds, and still with its name.
+/// Applies `bounds` to the scope. Its name stays the same.
 pub(super) fn set(mut scope: Scope, bounds: Map<String, Value>) -> Result<Scope, ScopeError> {
     let mut fields = scope.fields();
     for (key, value) in bounds {
@@ -79,7 +80,7 @@ pub(super) fn set(mut scope: Scope, bounds: Map<String, Value>) -> Result<Scope,
             let listed = "`katakv-model scopes --keys`";
             return Err(ScopeError(suggest::unknown("bound", &key, &keys, listed)));
         };
-        let value = match (as_in_the_model(value), &before) {
+        let value = match (normalize_value(value), &before) {
             (count @ Value::Number(_), _) if key == "losses" => match scope.losses.1 {
                 [] => json!([count, ["Disk"]]),
                 kinds => json!([count, kinds]),
@@ -105,8 +106,8 @@ pub(super) fn set(mut scope: Scope, bounds: Map<String, Value>) -> Result<Scope,
     }
 }
 
-/// Words may be in any case, and `none` stands for nothing.
-fn as_in_the_model(value: Value) -> Value {
+/// Normalizes a value for deserialization. The user may write words in any case, and `none` for null.
+fn normalize_value(value: Value) -> Value {
     match value {
         Value::String(word) if word.eq_ignore_ascii_case("none") => Value::Null,
         Value::String(mut word) => {
@@ -114,7 +115,7 @@ fn as_in_the_model(value: Value) -> Value {
             word.get_mut(..1).map(str::make_ascii_uppercase);
             word.into()
         }
-        Value::Array(values) => values.into_iter().map(as_in_the_model).collect(),
+        Value::Array(values) => values.into_iter().map(normalize_value).collect(),
         Value::Object(fields) => {
             let fields = fields.into_iter();
             // `Latest` is a variant, and the other keys are fields.
@@ -123,22 +124,24 @@ fn as_in_the_model(value: Value) -> Value {
                 plain => plain,
             };
             fields
-                .map(|(key, value)| (key_of(key), as_in_the_model(value)))
+                .map(|(key, value)| (key_of(key), normalize_value(value)))
                 .collect()
         }
         other => other,
     }
 }
 
-/// A value as [`parse`] reads it.
+/// Formats a value so that [`parse`] can read it.
 pub(super) fn text(value: &Value) -> String {
     let text = value.to_string().replace('"', "");
     text.replace(':', "=").replace("null", "none")
 }
 
-/// The scope with a name from which it can be made again: that of `root`, and how it differs.
+/// Gives the scope a name from which it can be recreated: the name of `root`, and the bounds that differ from
+/// it.
 pub(super) fn renamed(scope: Scope, root: &Scope) -> Scope {
-    let (root_fields, fields) = (root.fields(), scope.fields());
+    let root_fields = root.fields();
+    let fields = scope.fields();
     let changed = fields.iter().filter(|(key, value)| root_fields[*key] != **value);
     let changed: Vec<String> = changed
         .map(|(key, value)| format!("{key}={}", text(value)))

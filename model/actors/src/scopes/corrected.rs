@@ -1,9 +1,10 @@
 //! Scopes that earlier releases knew by another name, or with other budgets: `two-failovers` had only one failover
 //! up to 0.7.0.
 //!
-//! A user's scope file and a stored trace say only how they differ from a built-in scope. To keep their meaning, a
-//! file always extends the former budgets, and a trace gets them if its steps are not possible with today's.
-//! A search from the end of a trace gets the larger of both, because a trace does not name its release.
+//! A user's scope file and a stored trace say only how they differ from a built-in scope. To keep their
+//! meaning, a file always extends the former budgets. A trace gets the former budgets if its steps are not
+//! possible with the current ones. A search from the end of a trace gets the larger of both budgets, because
+//! a trace does not name its release.
 
 use super::bounds;
 use crate::world::scope::Scope;

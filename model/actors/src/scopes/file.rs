@@ -15,7 +15,7 @@ const BYTES_MAX: u64 = 64 << 10;
 struct File {
     description: Option<String>,
     extends: Option<String>,
-    /// Whether it begins with the limits of a server, and not with those of the scope that it extends.
+    /// Whether the scope starts from a server's limits, and not from those of the scope that it extends.
     #[serde(default)]
     server_limits: bool,
     set: Option<String>,
@@ -52,7 +52,8 @@ pub(super) fn read(path: &Path) -> Result<Scope, ScopeError> {
     })
 }
 
-/// What is said of `parent` need not be true with other bounds.
+/// Replaces the description and clears the witnesses, because those of `parent` need not be true with other
+/// bounds.
 pub(super) fn without_claims(scope: Scope, parent: &Scope) -> Scope {
     let root = super::root(parent).name;
     Scope {
@@ -62,7 +63,8 @@ pub(super) fn without_claims(scope: Scope, parent: &Scope) -> Scope {
     }
 }
 
-/// The scope has the name of the one that it extends. `find` gets that name.
+/// Parses a scope file. `find` looks up the scope that the file extends, and the result keeps that scope's
+/// name.
 pub(super) fn parse(
     text: &str,
     find: impl Fn(&str) -> Result<Scope, ScopeError>,

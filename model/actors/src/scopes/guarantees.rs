@@ -7,14 +7,15 @@ use std::path::Path;
 /// One of the things that the project promises.
 #[derive(Debug)]
 pub struct Guarantee {
-    /// Its name on the command line.
+    /// The guarantee's name on the command line.
     pub name: &'static str,
     /// The guarantee in words.
     pub says: &'static str,
-    /// Its own scopes, which are searched first, in this order. The first has the settings of a server. Each
-    /// is here for bugs or a scenario that the others cannot show.
+    /// The guarantee's own scopes, which are searched first, in this order. The first has the settings of a
+    /// server. Each is here for bugs or a scenario that the others cannot show.
     pub scopes: &'static [&'static str],
-    /// The scopes that take the guarantee through the rest of the core. They are searched only with their own bounds.
+    /// The scopes that check the guarantee in the rest of the core. They are searched only with their own
+    /// bounds.
     pub shared: &'static [&'static str],
     /// The safety properties that state the guarantee. A search evaluates all other properties, too.
     pub properties: &'static [&'static str],
@@ -22,9 +23,10 @@ pub struct Guarantee {
     pub liveness: &'static str,
 }
 
-/// Any branch of the core can break any guarantee: a wrong retry acknowledges too early, and a wrong expiry deletes a
-/// write. So every guarantee has these small scopes, which together reach every branch with a write at stake.
-/// `model/cli/tests/sweeps/shared_scopes.rs` states that rule, and fails if a branch or a witness is left out.
+/// The small scopes that every guarantee has. Together they reach every branch of the core with a write at
+/// stake. Any branch can break any guarantee: a wrong retry acknowledges too early, and a wrong expiry
+/// deletes a write. `model/cli/tests/sweeps/shared_scopes.rs` states that rule, and fails if a branch or a
+/// witness is left out.
 const SHARED: &[&str] = &[
     // Elections, replication and reads
     "tiny",

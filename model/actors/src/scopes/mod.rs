@@ -26,7 +26,7 @@ macro_rules! files {
     ($($name:literal)*) => { [$(($name, include_str!(concat!($name, ".toml")))),*] };
 }
 
-/// A scope comes after the one that it extends.
+/// The name and the text of each scope file. A scope must come after the one that it extends.
 const FILES: &[(&str, &str)] = &files! {
     "tiny" "takeover" "epochs" "votes" "succession" "client" "client-writes" "reader" "two-clients"
     "client-newest" "push" "crash-and-failover"
@@ -162,12 +162,13 @@ pub fn with(scope: Scope, bounds: &str) -> Result<Scope, ScopeError> {
     ))
 }
 
-/// The same with one bound, whose value is as in [`Scope::fields`].
+/// As [`with`], for a single bound whose value has the form that [`Scope::fields`] returns.
 pub fn with_value(scope: Scope, key: &str, value: &serde_json::Value) -> Result<Scope, ScopeError> {
     with(scope, &format!("{key}={}", bounds::text(value)))
 }
 
-/// A scope whose fields a program may have changed. It then no longer claims that a search reaches certain situations.
+/// Validates a scope whose fields a program may have changed. If it has, the scope loses its description and
+/// its witnesses.
 pub fn of_program(scope: Scope) -> Result<Scope, ScopeError> {
     if let Some(why) = scope.contradiction() {
         return Err(ScopeError(why.to_owned()));
@@ -180,7 +181,7 @@ pub fn of_program(scope: Scope) -> Result<Scope, ScopeError> {
     })
 }
 
-/// The scope with a name from which [`find`] makes it again, whichever fields a program has changed.
+/// Renames the scope so that [`find`] can recreate it, whichever fields a program has changed.
 pub fn with_full_name(scope: Scope) -> Scope {
     bounds::renamed(scope, &root(&scope))
 }

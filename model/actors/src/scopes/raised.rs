@@ -17,16 +17,20 @@ const BUDGETS: [&str; 7] = [
     "compactions",
 ];
 
-/// `scope` with the bounds in `text`, and with what they need. `firsts` has the first scope of each named
-/// guarantee that `scope` belongs to.
-/// Also returns a remark on each difference from `text`, which the names of scopes complete.
+/// Applies the bounds in `text` to `scope`, with any further bounds that they need. `firsts` has the first
+/// scope of each named guarantee that `scope` belongs to.
+///
+/// Also returns a remark on each difference from `text`. The caller appends the names of scopes to each
+/// remark.
 pub(super) fn with(scope: Scope, firsts: &[Scope], text: &str) -> Result<(Scope, Vec<String>), ScopeError> {
-    let (own, usual) = (scope.fields(), Vec::from_iter(firsts.iter().map(Scope::fields)));
+    let own = scope.fields();
+    let usual = Vec::from_iter(firsts.iter().map(Scope::fields));
     let mut given = Vec::new();
     let mut remarks = Vec::new();
     for (key, value) in bounds::parse(text)? {
         let key = bounds::plain_key(&key);
-        // A budget above that of a first scope asks for a larger search.
+        // A budget above that of a guarantee's first scope asks for a larger search, so it must not lower
+        // this scope's budget.
         let count = value.as_u64();
         let is_raised = || usual.iter().any(|first| first[&key].as_u64() < count);
         if BUDGETS.contains(&key.as_str()) && is_raised() && count < own[&key].as_u64() {

@@ -10,21 +10,22 @@ use std::collections::BTreeMap;
 /// Scopes that a user has chosen.
 #[derive(Default)]
 pub struct Selection {
-    /// The scopes. No built-in one is there twice.
+    /// The chosen scopes. No built-in scope occurs twice.
     pub scopes: Vec<Scope>,
     /// The guarantees that were named.
     pub guarantees: Vec<&'static Guarantee>,
     /// A sentence, without its full stop, for each bound that some of the scopes do not use.
     pub remarks: Vec<String>,
-    /// Whether a scope that contradicts the new bounds keeps its own. The scopes of a guarantee differ so much
-    /// that few bounds fit them all.
+    /// Whether a scope that contradicts the new bounds keeps its own bounds, instead of causing an error. The
+    /// scopes of a guarantee differ so much that few bounds fit them all.
     is_lenient: bool,
     /// The scopes that are here only because the guarantees share them.
     pub shared: Vec<&'static str>,
 }
 
 impl Selection {
-    /// Scopes that check one thing together.
+    /// A selection of scopes that check one thing together. A scope that contradicts new bounds keeps its
+    /// own.
     pub fn of(scopes: Vec<Scope>) -> Selection {
         Selection {
             scopes,
@@ -61,7 +62,7 @@ impl Selection {
         Ok(selection)
     }
 
-    /// The shared scopes come last, and only if the user has not named them.
+    /// Appends the shared scopes of the guarantees, except those that the user has named.
     fn with_shared_scopes(mut self) -> Selection {
         let named = self.scopes.len();
         self.add(Vec::from_iter(

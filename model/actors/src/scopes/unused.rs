@@ -1,6 +1,7 @@
-//! The keys that need another one, such as `stores` without a crash.
+//! Finds the bounds that need another bound to take full effect, such as `stores` without a crash.
 //!
-//! Such a key may still change the search: with two writes, `batches=[2,3]` has no batch of three, but one of two.
+//! Such a bound may still change the search: with two writes, `batches=[2,3]` allows no batch of three, but
+//! it does allow one of two.
 
 use crate::world::disk::DAMAGE_DEPTH;
 use crate::world::losses::Loss;
@@ -128,7 +129,7 @@ pub(super) fn keys(scope: &Scope) -> impl Iterator<Item = (&'static str, &'stati
         .map(|(key, _, needs)| (key, needs))
 }
 
-/// The model's disk remembers only its last few states.
+/// Whether the model can simulate `loss`. Its disk remembers only its last few states.
 fn can_happen(loss: &Loss) -> bool {
     match *loss {
         Loss::Disk | Loss::Record | Loss::ALL_RECORDS => true,

@@ -17,11 +17,12 @@ use crate::world::start::Starts;
 use katakv_core::{Bytes, NodeId, Timer};
 use std::sync::{Arc, OnceLock};
 
-/// A wrong protocol may never get to where its scope begins.
+/// Limits the prelude, because a mutant may never reach the scope's initial state.
 const PRELUDE_STEPS_MAX: usize = 400;
 
 impl Cluster {
-    /// `scope` under `rules`, which must treat all replicas alike. For rules of your own, use `katakv_model::model`.
+    /// Creates a cluster for `scope` under `rules`, which must treat all replicas alike. For rules of your
+    /// own, use `katakv_model::model`.
     ///
     /// # Panics
     /// If the scope contradicts itself.
@@ -51,7 +52,7 @@ impl Cluster {
         }
     }
 
-    /// `scope` under `rules`, in the model of the same release as this cluster, and with its additions.
+    /// Creates a cluster for `scope` under `rules`, with the release and the additions of this cluster.
     pub fn alike(&self, scope: Scope, rules: &'static DynRules) -> Cluster {
         Cluster {
             release: self.release,
@@ -89,7 +90,8 @@ impl Cluster {
     fn scope_of_prelude(&self) -> Option<Scope> {
         let mut scope = self.scope;
         if scope.network == NetworkKind::Duplicating && (scope.stage.is_some() || scope.moved > 0) {
-            // Repeated messages would keep a move from ending. So each arrives once, and stays in flight.
+            // Repeated messages would keep a move from ending. So during setup each message arrives once. It
+            // then stays in flight.
             scope.network = NetworkKind::Unordered;
         } else if !scope.skip_no_op_deliveries && !self.release.has_drained_start {
             // Always skip no-op deliveries during setup, so that the initial state does not depend on this
@@ -109,7 +111,8 @@ impl Cluster {
             let state = steps.iter().fold(self.empty(), take);
             return (steps, state);
         }
-        let (mut steps, mut state) = (Vec::new(), self.empty());
+        let mut steps = Vec::new();
+        let mut state = self.empty();
         let election = Action::Timeout {
             node: NodeId(0),
             timer: Timer::Election,
@@ -164,7 +167,7 @@ impl Cluster {
         Some((action.clone(), next.state))
     }
 
-    /// The same among the `actions` that are possible.
+    /// As [`Cluster::next_drain_step`], for a caller that already has the possible `actions`.
     pub fn drain_step_among<'a>(
         &self,
         state: &State,

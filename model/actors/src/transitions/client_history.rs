@@ -10,7 +10,8 @@ use katakv_core::{AckLevel, Effect, EntryId, Op, Reply};
 use std::collections::BTreeSet;
 
 impl Cluster {
-    /// `next.history` has the new writes already.
+    /// Adds the operations that the step begins or ends to the client history. `next.history` must already
+    /// contain the step's new writes.
     pub(super) fn record_client_history(
         &self,
         before: &State,
@@ -41,7 +42,7 @@ impl Cluster {
             match reply {
                 Reply::Written { outcome, .. } if request.0 < writes.into() && outcome.is_done() => {
                     let write = request.0 as u8;
-                    // A retry is acknowledged again.
+                    // A retry is acknowledged again, but only the first acknowledgement ends the write.
                     let is_first =
                         answered.insert(write) && before.history.acks.iter().all(|ack| ack.write != write);
                     if is_first
@@ -63,7 +64,8 @@ impl Cluster {
         }
     }
 
-    /// The write that the replica of `action` has in this entry.
+    /// The number of the write in the entry `at`, according to the log of the replica at which `action`
+    /// happens.
     fn write_at(&self, state: &State, action: &Action, at: EntryId) -> Option<u8> {
         let entry = entry_at(state, state.replica(action.node()).node().log(), at.index)?;
         let mut writes = 0..state.history.levels.len() as u8;

@@ -1,4 +1,4 @@
-//! Which actions are possible. What would go beyond a budget of the scope is not.
+//! Which actions are possible in a state. An action that would exceed a budget of the scope is not possible.
 
 use crate::actors::Wakeup;
 use crate::cluster::Cluster;
@@ -76,8 +76,8 @@ impl Cluster {
         }
     }
 
-    /// Adds the writes that follow the client actor's. The actor expects its own write to be the key's last,
-    /// so these wait for its read in progress, and it sends no request after them.
+    /// Adds the writes that follow the client actor's. The actor expects its own write to be the key's last.
+    /// So these writes wait until its read has ended, and the actor sends no request after them.
     fn enabled_late_writes(&self, state: &State, actions: &mut Vec<Action>) {
         let late = self.scope.late_writes();
         let next = state.history.levels.len();
@@ -100,7 +100,8 @@ impl Cluster {
     }
 
     /// Whether this replica is a learner whose timeouts send pre-votes: it has campaigned, or asks if it was
-    /// removed. They begin no epoch, so only `pre_votes` can bound them. The model of 0.3.0 did not.
+    /// removed. These timeouts begin no epoch, so only `pre_votes` can bound them. The model of 0.3.0 did not
+    /// bound them.
     pub(super) fn asks_as_learner(&self, replica: &Replica) -> bool {
         let node = replica.node();
         let has_campaigned = node.hard().vote == Some(node.id());
@@ -109,7 +110,7 @@ impl Cluster {
         is_learner && (has_campaigned || may_be_removed) && !self.release.has_former_nodes
     }
 
-    /// The timers that the replica has set.
+    /// Adds the syncs and timeouts for which the replica has set a timer.
     fn enabled_wakeups(&self, replica: &Replica, state: &State, actions: &mut Vec<Action>) {
         let node = replica.node().id();
         if state.wakeups(node).any(|wakeup| wakeup == Wakeup::Sync) {
@@ -139,12 +140,14 @@ impl Cluster {
             }
             Timer::Heartbeat => history.heartbeats < self.scope.heartbeats,
         };
-        // A rollback check asks again. That is bounded by the pre-votes, or by the time that it waits.
+        // During a rollback check, a timeout repeats the questions. Either `pre_votes` or the check's limited
+        // wait must bound that.
         let is_bounded = || self.scope.limits.pre_vote || replica.node().waits_out(self.rules.rules());
         has_budget && (!replica.node().checks_rollback() || (self.scope.unanswered && is_bounded()))
     }
 
-    /// What clients ask for where it is accepted. Elsewhere it is refused, and nothing changes.
+    /// Adds the client requests that this replica would accept. Other replicas would refuse them, which
+    /// changes nothing.
     fn enabled_requests(&self, replica: &Replica, history: &History, actions: &mut Vec<Action>) {
         let node = replica.node().id();
         let levels = || self.scope.levels.iter().copied();
@@ -179,9 +182,10 @@ impl Cluster {
             if self.rules.rules().serves(leadership.barrier, node.commit()))
     }
 
-    /// Crashes, lost disks, and what operators and clocks do.
+    /// Adds the crashes, transfers, ticks, expiries and compactions that are possible at this replica.
     fn enabled_faults(&self, replica: &Replica, history: &History, actions: &mut Vec<Action>) {
-        let (node, scope) = (replica.node().id(), &self.scope);
+        let node = replica.node().id();
+        let scope = &self.scope;
         if history.crashes < scope.crashes {
             let of = replica.disk().unsynced().len() as u8;
             for store in scope.stores.iter().copied() {
@@ -215,9 +219,10 @@ impl Cluster {
         }
     }
 
-    /// Disks that are lost or go back.
+    /// Adds the ways in which this replica's disk may be lost, damaged or rolled back.
     fn enabled_losses(&self, replica: &Replica, history: &History, actions: &mut Vec<Action>) {
-        let (node, (losses_max, losses)) = (replica.node().id(), self.scope.losses);
+        let node = replica.node().id();
+        let (losses_max, losses) = self.scope.losses;
         if history.losses >= losses_max {
             return;
         }
@@ -250,8 +255,9 @@ fn sent_reads(state: &State) -> u8 {
     state.clients().map(|client| client.sent_reads).sum()
 }
 
-/// Whether `action` keeps to the order of `takes_turns`: the first client writes once in each of two epochs, the
-/// second one reads in a later epoch, and then gets the token. Clients in any order would take millions of states to get there.
+/// Whether `action` keeps to the order of `takes_turns`: the first client writes once in each of two epochs,
+/// the second client reads in a later epoch, and then it gets the token. Without this order, a search would
+/// need millions of states to reach that merge.
 fn leads_to_merge(state: &State, first: &Client, second: &Client, action: &Action) -> bool {
     let is_later = |at: EntryId| first.in_doubt.is_some() && at.epoch > first.seen.epoch;
     match *action {

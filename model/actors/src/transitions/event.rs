@@ -1,4 +1,4 @@
-//! What an action gives to a replica, if that is neither a message nor a timer.
+//! Turns an action that is neither a message nor a timer into an event for a replica.
 
 use crate::cluster::action::Action;
 use crate::cluster::state::State;
@@ -14,11 +14,13 @@ impl Cluster {
         let node = action.node();
         let input = match action {
             Action::Crash { keep, store, .. } => {
-                let (keep, store) = (*keep, *store);
+                let keep = *keep;
+                let store = *store;
                 return Event::Crash { keep, store };
             }
             Action::Lose { loss, .. } => {
-                let (loss, rebuild_id) = (*loss, u64::from(state.history.losses) + 1);
+                let loss = *loss;
+                let rebuild_id = u64::from(state.history.losses) + 1;
                 return Event::Loss { loss, rebuild_id };
             }
             Action::Tick { .. } => return Event::Tick,
@@ -26,7 +28,7 @@ impl Cluster {
             Action::Ask { input, .. } => input.clone().into(),
             Action::StepDown { .. } => Input::StepDown,
             Action::NoOp { input, .. } => input.clone(),
-            // The core drops only what is applied.
+            // Pass the end of the log: the core drops only the entries that are applied.
             Action::Compact { .. } => Input::Compact {
                 to: state.replica(node).node().log().last().index,
             },
@@ -38,9 +40,10 @@ impl Cluster {
         Event::Input(input)
     }
 
-    /// The requests that reach a leader together. A write has the number of its request.
+    /// The requests that reach a leader together. A write's request id is the write's number.
     fn requests(&self, state: &State, action: &Action) -> Vec<Request> {
-        let (history, next) = (&state.history, state.history.levels.len() as u8);
+        let history = &state.history;
+        let next = state.history.levels.len() as u8;
         let clock_ms = state.replica(action.node()).clock_ms();
         let request = |id: u64, body| Request {
             id: RequestId(id),

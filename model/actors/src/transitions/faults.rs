@@ -1,4 +1,5 @@
-//! Which faults may come next. [`survives`] of the core says what may overlap; this says how long each lasts in the model.
+//! Which faults may come next. [`survives`] says which faults may overlap, and this module says how long each
+//! fault lasts in the model.
 
 use crate::cluster::Cluster;
 use crate::cluster::action::Action;
@@ -19,9 +20,11 @@ const PEERS_ANSWER: &str = "while a disk has gone back unnoticed, every other re
 const ONE_BOOTSTRAP: &str = "a node that has lost its disk does not bootstrap its cluster again";
 
 impl Cluster {
-    /// Whether `action` is within the assumptions about faults in `state`, and befalls a replica that the scope lets it befall.
+    /// Whether `action` stays within the assumptions about faults in `state`. If it is a fault, the scope
+    /// must also allow faults at that replica.
     pub fn assumes(&self, state: &State, action: &Action) -> bool {
-        let (node, unsteady) = (action.node(), self.scope.unsteady);
+        let node = action.node();
+        let unsteady = self.scope.unsteady;
         let is_fault = match action {
             Action::Timeout { timer, .. } => {
                 *timer == Timer::Election && state.replica(node).node().epoch() > Epoch::ZERO
@@ -42,12 +45,12 @@ impl Cluster {
         self.scope.losses.0 == 0 || self.scope.losses_at_once || self.beyond(state, action).is_none()
     }
 
-    /// The assumption about faults that `action` is beyond in `state`, if there is one.
+    /// The assumption about faults that `action` would violate in `state`, if there is one.
     pub fn beyond(&self, state: &State, action: &Action) -> Option<&'static str> {
         let overlaps = |node: NodeId, next: FaultClass| {
             state.all().any(|replica| {
                 // The traces of earlier releases are from a model in which a rollback ended sooner.
-                let is_open = || !self.release.has_former_nodes && may_find_out(state, replica, node);
+                let is_open = || !self.release.has_former_nodes && may_detect_rollback(state, replica, node);
                 let lasting =
                     fault_class(state, replica).or_else(|| is_open().then_some(FaultClass::LostDisk));
                 lasting.is_some_and(|lasting| !survives((replica.node().id(), lasting), (node, next)))
@@ -67,7 +70,7 @@ impl Cluster {
                     overlaps(node, FaultClass::LostDisk).then_some(ONE_DISK)
                 }
                 Loss::Latest(_) if overlaps(node, FaultClass::OldDisk) => Some(ONE_DISK),
-                Loss::Latest(records) => (!had_its_peers(state, node, records)).then_some(PEERS_RUN),
+                Loss::Latest(records) => (!peers_kept_running(state, node, records)).then_some(PEERS_RUN),
             },
             Action::Timeout {
                 node,
@@ -100,9 +103,10 @@ fn is_replaced_and_empty(state: &State, node: NodeId) -> bool {
         && replica.disk().hard() == HardState::default()
 }
 
-/// Whether the disk of `replica` has gone back, and an answer can still show that after `failing` has lost its memory. The
-/// answer is compared with the disk as it was at the start, so that rollback lasts, whatever the disk has got since.
-fn may_find_out(state: &State, replica: &Replica, failing: NodeId) -> bool {
+/// Whether the disk of `replica` has gone back, and a peer's answer can still reveal that after `failing` has
+/// lost its memory. The replica compares the answer with its disk as it was at the start. So the rollback
+/// lasts, whatever the disk has received since.
+fn may_detect_rollback(state: &State, replica: &Replica, failing: NodeId) -> bool {
     let asker = replica.node().id();
     let is_answered = || {
         state
@@ -113,8 +117,8 @@ fn may_find_out(state: &State, replica: &Replica, failing: NodeId) -> bool {
     state.history.has_gone_back(asker) && asked.any(|peer| peer != failing || is_answered())
 }
 
-/// Whether the disk of `node` has gone back, and a message from before that is still on its way to `peer`. The peer does not
-/// remember that claim yet, so [`fault_class`] does not see the rollback.
+/// Whether the disk of `node` has gone back, and a message from before the rollback is still on its way to
+/// `peer`. The peer does not know that claim yet, so [`fault_class`] does not see the rollback.
 fn may_get_forgotten_claim(state: &State, node: NodeId, peer: NodeId) -> bool {
     state.history.has_gone_back(node)
         && state.replica(node).node().membership().is_voter()
@@ -125,25 +129,26 @@ fn may_get_forgotten_claim(state: &State, node: NodeId, peer: NodeId) -> bool {
         })
 }
 
-/// Whether a disk may go back by so many records.
-/// - Not if it loses an entry of an epoch in which the replica has campaigned, and no other voter knows that entry to be on that
-///   disk (`specs/durability.md#undetectable-damage`).
-///   That is a limit of the rollback check: such a loss looks exactly like a crash before the sync.
-/// - A rebuild's first record stays: without it the disk is an empty one.
-/// - A node is added only to a cluster that has begun.
-/// - A node whose store does not fit its log refuses to start. That is a damaged record.
+/// Whether the disk of `node` may go back by `records` records. The model excludes these rollbacks:
+/// - The disk loses an entry of an epoch in which the replica has campaigned, and no other voter knows that
+///   the entry was on that disk (`specs/durability.md`, "Undetectable damage"). Such a loss looks exactly
+///   like a crash before the sync.
+/// - The disk loses the first record of a rebuild. Without that record it is just an empty disk.
+/// - The node is a joining one, and nothing is committed yet. Nodes are added only to a running cluster.
+/// - The store no longer fits the log. Such a node refuses to start, which counts as a damaged record.
 fn may_go_back(state: &State, node: NodeId, records: u8) -> bool {
     if node >= JOINING && state.all().all(|replica| replica.node().commit() == Index::ZERO) {
         return false;
     }
     Loss::Latest(records) == Loss::ALL_RECORDS
         || restarted_without(state.replica(node), records).is_some_and(|restarted| {
-            (restarted.hard().vote != Some(node) || has_announced(state, &restarted))
+            (restarted.hard().vote != Some(node) || peer_knows_lost_entries(state, &restarted))
                 && !(state.history.is_rebuilding(node) && restarted.membership().is_voter())
         })
 }
 
-/// What `replica` starts as without its last synced `records`. The store goes back as far as the log lets it.
+/// The node that `replica` would restart as without its last synced `records`. The store goes back as far as
+/// the log allows.
 fn restarted_without(replica: &Replica, records: u8) -> Option<MemNode> {
     let earlier = replica.disk().before(records)?;
     let config = *replica.node().config();
@@ -151,10 +156,11 @@ fn restarted_without(replica: &Replica, records: u8) -> Option<MemNode> {
     start(MemStore::default()).or_else(|| start(replica.flushed().clone()))
 }
 
-/// Whether a peer knows of all entries of its epoch that `restarted` has lost, and will say so. The replica asks the members
-/// by the log that it has kept, and only voters answer.
-fn has_announced(state: &State, restarted: &MemNode) -> bool {
-    let (node, epoch) = (restarted.id(), restarted.epoch());
+/// Whether a peer knows of all entries that `restarted` has lost from its current epoch, and will report
+/// them. The replica asks the members in the log that it has kept, and only voters answer.
+fn peer_knows_lost_entries(state: &State, restarted: &MemNode) -> bool {
+    let node = restarted.id();
+    let epoch = restarted.epoch();
     let log = state.replica(node).disk().log();
     let mut lost = (restarted.log().last().index.next().0..=log.last().index.0).map(Index);
     let last = lost.rfind(|index| log.epoch_at(*index) == Some(epoch));
@@ -166,13 +172,15 @@ fn has_announced(state: &State, restarted: &MemNode) -> bool {
     })
 }
 
-/// What a replica still suffers from.
+/// The fault from which a replica has not recovered yet, if any.
 fn fault_class(state: &State, replica: &Replica) -> Option<FaultClass> {
-    let (node, id) = (replica.node(), replica.node().id());
-    // What only its memory has, a crash takes again.
-    let (hard, log) = (replica.disk().hard(), replica.disk().log());
+    let node = replica.node();
+    let id = replica.node().id();
+    // Go by the disk, because a crash would again lose what is only in memory.
+    let hard = replica.disk().hard();
+    let log = replica.disk().log();
     if state.history.has_gone_back(id) && hard.membership.is_voter() {
-        // An empty disk that nobody vouches for is found out by any peer's log.
+        // Any peer's log exposes an empty disk, unless the bootstrap record lists its directory.
         let looks_whole = hard != HardState::default() || replica.past().is_bootstrap_member;
         if looks_whole && lacks_claim(state, id, hard, log) {
             return Some(FaultClass::OldDisk);
@@ -183,10 +191,11 @@ fn fault_class(state: &State, replica: &Replica) -> Option<FaultClass> {
     (is_recovering(state, id) && is_member(state, id)).then_some(FaultClass::LostDisk)
 }
 
-/// Whether the peers of `node` have kept running since it wrote its last `records`, as far as that matters: none has ever
-/// crashed, or one remembers a lost entry, or else a lost vote of its last epoch. A later epoch excuses a vote, so a
-/// remembered vote is no stand-in for a forgotten acknowledgement.
-fn had_its_peers(state: &State, node: NodeId, records: u8) -> bool {
+/// Whether the peers of `node` have kept running since it wrote its last `records`, as far as that matters
+/// for the rollback check. That holds if no peer has ever crashed, or if a peer remembers a lost entry. If no
+/// entry is lost, a remembered vote of the node's last epoch is enough. A vote cannot stand in for a
+/// forgotten acknowledgement, because a later epoch excuses a vote.
+fn peers_kept_running(state: &State, node: NodeId, records: u8) -> bool {
     let mut crashed = state.all().filter(|peer| peer.past().has_crashed);
     let rollback = (node, FaultClass::OldDisk);
     crashed.all(|peer| survives(rollback, (peer.node().id(), FaultClass::Restart)))

@@ -1,9 +1,9 @@
 //! A client that sends idempotent writes, and retries them.
 //!
-//! It receives no replies. A leader that sends a result may as well have sent none, so the client may retry
-//! any write at any time, at any leader. The first attempt and a retry are the same action at two times, and
-//! a late copy of the first is one of them. What the client knows shows only in how far it is `done`: it
-//! needs no results up to any number below which it knows all results.
+//! This client receives no replies. Any reply may be lost, so the client may retry any write at any time, at
+//! any leader. The first attempt, a retry and a late copy of the first attempt are all the same action. What
+//! the client knows shows only in the field `done`, which may be any number up to which it can know all
+//! results.
 
 use crate::cluster::action::Action;
 use crate::cluster::{Cluster, OTHER_KEY};
@@ -15,8 +15,8 @@ use katakv_core::{Condition, EntryId, IdempotentWrite, Op, RequestBody, Transact
 pub(crate) const FIRST_REGISTRATION: u64 = 2_000;
 
 impl Cluster {
-    /// The idempotent writes and registrations that a leader accepts. Other replicas refuse them, and nothing
-    /// changes.
+    /// Adds the idempotent writes and registrations that a leader accepts. Other replicas would refuse them,
+    /// which changes nothing.
     pub(crate) fn enabled_idempotent(&self, replica: &Replica, history: &History, actions: &mut Vec<Action>) {
         let node = replica.node().id();
         let known = &history.idempotent_writes;
@@ -51,7 +51,7 @@ impl Cluster {
                 }
             }
         }
-        // The history also counts the registration of the start.
+        // The history also counts the registration in the prelude.
         let budget = self.scope.registrations.saturating_add(1);
         if replica.node().serving() && known.registrations < budget {
             actions.push(Action::Register { node });
@@ -75,7 +75,7 @@ impl Cluster {
             let key = self.key().clone();
             vec![Condition { key, version }]
         };
-        // Each set of writes has another sum.
+        // Each write adds a different power of two, so each set of writes has a different sum.
         let count = self.scope.counts.then(|| Op::Increment {
             key: OTHER_KEY.into(),
             by: 1 << write,

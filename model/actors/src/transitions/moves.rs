@@ -1,4 +1,4 @@
-//! Moves in the model: further nodes, and an operator who wants one to replace a replica, or changes their mind.
+//! The actions of moves: an operator replaces a replica by a further node, or undoes that move.
 
 use crate::cluster::Cluster;
 use crate::cluster::action::{Action, ControlInput};
@@ -10,30 +10,34 @@ use katakv_core::{MembershipChange, NodeId, Role, Timer};
 use std::sync::Arc;
 
 impl Cluster {
-    /// What the operator may ask of a leader. Where the leader may not do it, nothing changes, and no budget is spent.
+    /// Adds the actions of moves, such as the operator's requests to a leader. A request that the leader
+    /// refuses changes nothing, and spends no budget.
     pub(crate) fn enabled_moves(&self, replica: &Replica, state: &State, actions: &mut Vec<Action>) {
         if self.scope.moves == 0 {
             return;
         }
-        let (node, members, history) = (replica.node().id(), replica.node().members(), &state.history);
+        let node = replica.node().id();
+        let members = replica.node().members();
+        let history = &state.history;
         let mut ask = |input| actions.push(Action::Ask { node, input });
-        // A node may hear from any other one that the layout has changed, or never.
+        // A node may hear from any other node that the layout has changed, or may never hear it.
         if replica.node().is_new() && state.all().any(|other| other.node().committed_group().is_some()) {
             let facts = replica.learns_of_change();
             facts.map(ControlInput::Start).for_each(&mut ask);
         }
-        // With four nodes, one of its own peers is always still a member.
-        let is_adrift =
+        // Only with more than four nodes must a replica ask other nodes whether it was removed. With four,
+        // one of its own peers is always still a member.
+        let may_be_removed =
             self.scope.nodes > 4 && replica.node().leader().is_none() && !replica.node().is_empty_learner();
-        if is_adrift && history.pre_votes < self.scope.pre_votes {
+        if may_be_removed && history.pre_votes < self.scope.pre_votes {
             let others = state
                 .all()
                 .map(|other| other.node())
                 .filter(|other| !other.is_empty_learner());
-            let strangers = others
+            let non_members = others
                 .map(|other| other.id())
                 .filter(|id| *id != node && !members.contains(*id));
-            strangers.map(ControlInput::AskIfRemoved).for_each(&mut ask);
+            non_members.map(ControlInput::AskIfRemoved).for_each(&mut ask);
         }
         match members.moving {
             _ if !matches!(replica.node().role(), Role::Leader(_)) => {}
@@ -53,7 +57,8 @@ impl Cluster {
         }
     }
 
-    /// Whether the timer of this replica only makes it ask if it is still a member. That is bounded like a pre-vote.
+    /// Whether this replica's election timer only makes it ask if it is still a member. `pre_votes` bounds
+    /// such timeouts.
     pub(crate) fn only_asks(&self, replica: &Replica) -> bool {
         let node = replica.node();
         self.scope.moves > 0 && !(node.membership().is_voter() && node.members().counts(node.id()))
@@ -69,14 +74,14 @@ impl Cluster {
         }
     }
 
-    /// What the prelude does on its way there, when no message is in flight.
+    /// The prelude's next action towards the scope's stage, when no message is in flight.
     pub(super) fn towards_stage(&self, state: &State) -> Option<Action> {
         self.scope.stage?;
-        let (node, from, to) = (MEMBERS[0], NodeId(self.scope.leaving[0]), JOINING);
-        let (input, timer) = (
-            ControlInput::ChangeMembers(MembershipChange::Move { from, to }),
-            Timer::Heartbeat,
-        );
+        let node = MEMBERS[0];
+        let from = NodeId(self.scope.leaving[0]);
+        let to = JOINING;
+        let input = ControlInput::ChangeMembers(MembershipChange::Move { from, to });
+        let timer = Timer::Heartbeat;
         match state.history.moves {
             0 => Some(Action::Ask { node, input }),
             // The joining replica has to hear that its promotion is committed.
@@ -84,13 +89,14 @@ impl Cluster {
         }
     }
 
-    /// What the prelude does next, until the moves that the scope begins after are over. No message is in flight.
+    /// The prelude's next action towards finishing the scope's `moved` moves, when no message is in flight.
     pub(super) fn towards_moved(&self, state: &State) -> Option<Action> {
         let leader = state
             .all()
             .map(|replica| replica.node())
             .find(|node| node.serving())?;
-        let (node, members) = (leader.id(), leader.committed_members());
+        let node = leader.id();
+        let members = leader.committed_members();
         let mut moves = MEMBERS
             .into_iter()
             .rev()

@@ -1,5 +1,5 @@
 //! Inputs that must change nothing: requests that a replica cannot accept or need not act on, and late
-//! timers. Each leads back to the same state, so a scope that has them (`Scope::no_ops`) has no more states.
+//! timers. Each leads back to the same state, so `Scope::no_ops` adds no states to a search.
 
 use crate::cluster::Cluster;
 use crate::cluster::state::State;
@@ -37,9 +37,11 @@ fn read_positions(state: &State) -> BTreeSet<EntryId> {
 }
 
 impl Cluster {
-    /// All that must change nothing at `replica`: by the specification, not by what the replica says.
+    /// The inputs that must change nothing at `replica`. They follow from the specification, not from what
+    /// the replica says.
     pub(crate) fn no_ops_at(&self, replica: &Replica, state: &State) -> Vec<Input> {
-        let (node, limits) = (replica.node(), &self.scope.limits);
+        let node = replica.node();
+        let limits = &self.scope.limits;
         let key = || self.key().clone();
         let mut no_ops = vec![Input::Timeout(match replica.timer() {
             Timer::Election => Timer::Heartbeat,
@@ -53,7 +55,7 @@ impl Cluster {
             };
             no_ops.extend(self.scope.levels.iter().copied().map(delete));
             if self.scope.start == Start::Registered {
-                no_ops.push(self.unwritten(&state.history, UNUSED_SEQ));
+                no_ops.push(self.refused_write(&state.history, UNUSED_SEQ));
                 no_ops.push(request(RequestBody::Register));
             }
         }
@@ -63,7 +65,7 @@ impl Cluster {
             let takes_retries = leadership.pending.len() < limits.uncommitted_max as usize;
             // A retry waits for the entry that is already in the log.
             let retried = leadership.unapplied.writes.keys().filter(|_| !takes_retries);
-            no_ops.extend(retried.map(|(_, seq)| self.unwritten(&state.history, *seq)));
+            no_ops.extend(retried.map(|(_, seq)| self.refused_write(&state.history, *seq)));
         }
         if !takes_reads {
             no_ops.push(request(RequestBody::LinearizableRead { key: key() }));
@@ -94,7 +96,7 @@ impl Cluster {
             ];
             no_ops.extend(questions.map(request));
         }
-        // The caller syncs the store first, which would be a change.
+        // A compaction syncs the store first, so it changes nothing only if the store is already synced.
         if node.applied().index <= node.log().compacted().index && node.store() == replica.flushed() {
             let to = node.applied().index;
             no_ops.push(Input::Compact { to });
@@ -102,8 +104,8 @@ impl Cluster {
         no_ops
     }
 
-    /// An idempotent write that is refused.
-    fn unwritten(&self, history: &History, seq: u64) -> Input {
+    /// An idempotent write with the sequence number `seq`, which the replica is expected to refuse.
+    fn refused_write(&self, history: &History, seq: u64) -> Input {
         let write_id = WriteId {
             client: history.idempotent_writes.client.unwrap_or(EntryId::ZERO),
             seq,

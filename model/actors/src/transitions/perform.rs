@@ -1,16 +1,17 @@
 //! One transition: the state that an action leads to.
 //!
-//! Three reductions are built in. Each is argued here, and a test compares it with its absence.
+//! Three reductions are built in. This list says why each is sound, and a test compares each with a search
+//! without it.
 //! - *Renaming*: see `cluster/state.rs`.
-//! - *Dead messages*: a message is dropped if its receiver's disk has an epoch in which it ignores the
-//!   message. No crash takes back a synced epoch, so the message can never have an effect again. A lost disk
-//!   does take it back: while one may still be lost, no message is dropped.
+//! - *Dead messages*: a message is dropped if its receiver has synced an epoch in which it ignores the
+//!   message. No crash undoes a synced epoch, so the message can never have an effect again. A lost disk does
+//!   undo it, so no message is dropped while a disk may still be lost.
 //! - *Deliveries without effect*: on an unordered network, a message whose delivery changes nothing stays in
-//!   flight. The state without it can do nothing that the state with it cannot. The delivery stays in if the
-//!   replica should have done something.
+//!   flight. The state with the message can do everything that the state without it can. The search still
+//!   takes the delivery if a step property says that the replica should have acted.
 //!
-//! A client's write is atomic at the replica, and a crash and the restart are one action. Between them the
-//! others see only silence, which an undelivered message is, too.
+//! A client's write is atomic at the replica. A crash and its restart are one action, because between the two
+//! the peers see only silence, which undelivered messages already model.
 
 use crate::actors::{ActorAction, ActorStates, Wakeup};
 use crate::cluster::Cluster;
@@ -37,7 +38,7 @@ impl Cluster {
         self.perform_taking(before, action, taken)
     }
 
-    /// The same, where a delivery takes the message `taken`.
+    /// As [`Cluster::perform`], but the caller chooses the message `taken` that a delivery takes.
     pub(super) fn perform_taking(
         &self,
         before: &State,
@@ -74,7 +75,8 @@ impl Cluster {
         }
     }
 
-    /// The same as a search takes it: see [`Cluster::check_state`].
+    /// As [`Cluster::perform`], but also `None` if a search would not enter the state: see
+    /// [`Cluster::check_state`].
     pub fn follow(&self, before: &State, action: &Action) -> Option<Transition> {
         let mut transition = self.perform(before, action)?;
         self.check_state(&mut transition.state, Some((before, action)))
@@ -83,7 +85,8 @@ impl Cluster {
 
     /// The state after [`Cluster::prefix`], in which a search begins. The watchers have checked it.
     pub fn outset(&self) -> State {
-        let (mut before, mut state) = (None, self.initial());
+        let mut before = None;
+        let mut state = self.initial();
         for action in &self.prefix {
             let next = self.perform(&state, action).expect("the prefix is possible");
             before = Some(std::mem::replace(&mut state, next.state));
@@ -92,8 +95,8 @@ impl Cluster {
         state
     }
 
-    /// Completes a transition after the actors have taken their step: the history, lost and dead messages,
-    /// and what step properties say.
+    /// Completes a transition after the actors have taken their step. Updates the history, drops lost and
+    /// dead messages, and evaluates the step properties.
     #[inline]
     fn complete(
         &self,
@@ -113,7 +116,7 @@ impl Cluster {
             msg,
         } = action
         {
-            // The read has gone to this replica, and so to no other.
+            // The second client's read has reached this replica, so drop its copies to the other replicas.
             // This is a bound of the model: the second client asks only one replica.
             next.drop_messages(|envelope| envelope.msg == *msg && envelope.to != *to);
         }
@@ -122,7 +125,8 @@ impl Cluster {
             && msg.is_of_write()
             && !self.release.repeats_writes
         {
-            // Each copy would be one more write, beyond every budget. `retries` repeat writes within one.
+            // Do not repeat a write: each copy would be one more write, outside every budget. `retries`
+            // models repeated writes within a budget.
             next.drop_messages(|envelope| envelope.msg == *msg);
         }
         if let Action::ClientRequest { .. } = action {
@@ -197,7 +201,8 @@ fn drop_dead_messages(rules: &DynRules, next: &mut State) {
         answers_appends[usize::from(node.id().0)] = node.is_empty_learner() && node.start_id().is_some();
     }
     next.drop_messages(|envelope| match &envelope.msg {
-        // A removed replica gets an answer in any epoch, and an empty learner gives one.
+        // Keep these in any epoch: members answer a removed replica's requests, and an empty learner answers
+        // appends.
         Msg::Peer(Message::PreVote { .. } | Message::RequestVote { .. }) if has_moves => false,
         Msg::Peer(Message::Append { .. }) if answers_appends[usize::from(envelope.to.0)] => false,
         Msg::Peer(message) => {

@@ -35,7 +35,7 @@ impl Cluster {
             next.history_mut().rebuilding &= !(1 << node.0);
         }
         if is_removal(action, before, next) {
-            // It gives up what it had acknowledged at level leader.
+            // A removed replica gives up the writes that it had acknowledged at level `leader`.
             let acks = next.history_mut().acks.iter_mut();
             acks.filter(|ack| ack.node == node)
                 .for_each(|ack| ack.is_disk_lost = true);
@@ -50,7 +50,7 @@ impl Cluster {
         }
     }
 
-    /// Budgets, and what clients ask for.
+    /// Records the budget that `action` spends, and the requests that clients send in it.
     fn record_action(&self, before: &State, next: &mut State, action: &Action) {
         if let Action::Deliver { .. }
         | Action::Sync { .. }
@@ -130,7 +130,7 @@ impl Cluster {
         }
     }
 
-    /// A reply counts when it leaves the replica: the client need not receive it.
+    /// Records a reply. It counts when it leaves the replica, even if the client never receives it.
     fn record_reply(&self, history: &mut History, node: NodeId, request: RequestId, reply: &Reply) {
         match reply {
             Reply::Written { at, .. } if request.0 >= FIRST_REGISTRATION => {
@@ -166,14 +166,15 @@ fn is_removal(action: &Action, before: &State, next: &State) -> bool {
 }
 
 /// Whether the action gives its replica a reason to suspect that nobody leads. Timeouts, crashes and
-/// operators do; messages do not. Before the first epoch nobody leads.
+/// operators' requests are such reasons, but messages are not. Nothing counts before the first epoch, when
+/// there is no leader to suspect.
 fn suspects_leader(before: &State, next: &State, action: &Action) -> bool {
     let has_reason = match action {
         Action::Timeout {
             node,
             timer: Timer::Heartbeat,
         } => {
-            // A leader that has waited too long for its followers.
+            // The leader has stepped down, because its followers were silent for too long.
             next.replica(*node).node().leader().is_none()
         }
         Action::Timeout { .. }
@@ -197,7 +198,8 @@ fn record_clock(scope: &Scope, before: &State, next: &mut State, action: &Action
     };
     let [old, new] = [before, &*next].map(|state| state.replica(action.node()));
     if new.node().log().last() > old.node().log().last() {
-        let (clock_ms, first) = (old.clock_ms(), History::first_clock(scope, old.node().epoch()));
+        let clock_ms = old.clock_ms();
+        let first = History::first_clock(scope, old.node().epoch());
         let clocks_ms = &mut next.history_mut().accepted_at_ms;
         clocks_ms.resize(clocks_ms.len().max(first + writes.end), 0);
         clocks_ms[first..][writes].fill(clock_ms);
@@ -220,8 +222,8 @@ fn record_dropped(next: &mut State, before: &Replica, effects: &[Effect]) {
     }
 }
 
-/// Whether a rebuilt replica has committed the entry that makes it a voter. The log decides. The replica says
-/// only which rebuild is its own.
+/// Whether a rebuilt replica has committed its promotion entry. This goes by the log, and trusts the replica
+/// only for its rebuild id.
 fn is_voter_again(next: &State, node: NodeId) -> bool {
     let replica = next.replica(node).node();
     let (Membership::Learner { rebuild_id } | Membership::Rebuilt { rebuild_id }) = replica.membership()

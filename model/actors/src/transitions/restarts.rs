@@ -1,7 +1,8 @@
-//! What becomes of the messages in flight when a node restarts, and when it asks its peers what it had promised.
+//! What becomes of the messages in flight when a node restarts, and when it asks its peers in a rollback
+//! check.
 //!
-//! A restart removes no message that the node has sent. The core's [`Incarnations`] decides which messages a replica may still
-//! get, as it does in the server. A refused message stays refused, so the model drops it at once.
+//! A restart removes no message that the node has sent. [`Incarnations`] decides which messages a replica may
+//! still get, as it does in the server. A refused message stays refused, so the model drops it at once.
 
 use crate::cluster::Cluster;
 use crate::cluster::action::Action;
@@ -37,13 +38,14 @@ impl Cluster {
     fn restarted(&self, before: Network<'_>, node: NodeId, sent: &[Arc<Envelope>]) -> Vec<Arc<Envelope>> {
         let mut envelopes = Vec::from_iter(before.sorted().into_iter().cloned());
         if before.kind() == NetworkKind::Ordered {
-            // The connections to the node break. The next ones cannot deliver what was on them.
-            // This bound is only that of `Ordered`: `Unordered` and `Duplicating` keep those messages.
+            // The connections to the node break, and new connections do not deliver the messages of the old
+            // ones.
             envelopes.retain(|envelope| envelope.to != node);
         }
-        // Without questions, the rules admit everything, so the start of a message does not matter.
+        // Without the rollback check the rules accept every message, so it does not matter which start has
+        // sent one.
         if self.scope.limits.recall_attempts > 0 {
-            // Clients know nothing of starts.
+            // Mark only messages between replicas, because clients know nothing of incarnations.
             for envelope in envelopes.iter_mut().filter(|it| matches!(it.msg, Msg::Peer(_))) {
                 let mut late = envelope.late;
                 late.restarts = late.restarts.saturating_add((envelope.from == node).into());
@@ -58,7 +60,8 @@ impl Cluster {
         envelopes
     }
 
-    /// The `question` in `taken` is delivered. The answer is for the start that has asked.
+    /// The messages in flight after the rollback check's `question` in `taken` is delivered. The answer is
+    /// addressed to the start of the node that has asked.
     fn asked(
         &self,
         before: Network<'_>,
@@ -104,7 +107,7 @@ impl Cluster {
 }
 
 impl Envelope {
-    /// Whether a peer says in it what it remembers of the receiver.
+    /// Whether the message answers the receiver's rollback check.
     pub(super) fn is_answer(&self) -> bool {
         matches!(&self.msg, Msg::Peer(message) if message.is_answer())
     }

@@ -7,7 +7,7 @@ use katakv_core::{
     Expiry, Index, Leadership, NodeId, PendingWrite, Progress, Reads, Transfer, Unapplied, WaitingRead,
 };
 
-/// All of `leadership`, which is that of `node`.
+/// Describes every field of `leadership`, which is the leader state of `node`.
 pub fn describe(node: &MemNode, leadership: &Leadership) -> Vec<String> {
     let Leadership {
         barrier,

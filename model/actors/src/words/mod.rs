@@ -17,7 +17,8 @@ use crate::world::mutation::MemNode;
 use katakv_core::{Input, Role, Timer};
 use records::record_text;
 
-/// The role and the epoch of a replica, and what keeps it from voting, in words that follow its name.
+/// The role and the epoch of a replica, and what keeps it from voting, as a phrase that follows the replica's
+/// name.
 pub fn standing(node: &MemNode) -> String {
     let epoch = node.epoch().0;
     let mut words = match node.role() {
@@ -40,7 +41,7 @@ pub fn standing(node: &MemNode) -> String {
     words
 }
 
-/// Who takes a step: a replica, a client or the router.
+/// The name of the actor that takes a step: a replica, a client or the router.
 pub fn subject(action: &Action) -> String {
     match action {
         Action::NotifyRouter { .. } | Action::ResetRouter => "the router".to_owned(),

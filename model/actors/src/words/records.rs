@@ -6,8 +6,8 @@ use crate::world::network::{Envelope, Msg};
 use katakv_core::{Base, Entry, Index, Log, MemLog, Membership, Message, NodeId, Record, Reply};
 use std::fmt;
 
-/// The epoch history of what is compacted, and then each entry, on a line of its own: `(e1..2)`, `e2:3 put
-/// k=v0`.
+/// A log as text: the epoch history of its compacted part, and then one entry a line. For example `(e1..2)`,
+/// and then `e2:3 put k=v0`.
 pub(super) fn log_text(log: &MemLog) -> String {
     let compacted = log.compacted().index;
     let history = (compacted > Index::ZERO).then(|| format!("({})", log.epoch_history(compacted)));
@@ -45,7 +45,7 @@ pub fn record_text(record: &Record) -> String {
     joined(parts, ", ")
 }
 
-/// `learner of rebuild 1`; nothing for a replica that has never been a learner.
+/// A membership as text, such as `learner of rebuild 1`. `None` for a replica that has never been a learner.
 pub fn membership_text(membership: Membership) -> Option<String> {
     match membership {
         Membership::Original => None,
@@ -55,7 +55,7 @@ pub fn membership_text(membership: Membership) -> Option<String> {
 }
 
 /// `text` without the ids of rebuilds, which are arbitrary numbers. "Voter again" becomes "voter", because a
-/// replica that has joined was none before.
+/// replica that has joined was never a voter before.
 pub fn without_ids(text: &str) -> String {
     let mut pieces = text.split(" rebuild ");
     let mut plain = pieces.next().unwrap_or_default().to_owned();

@@ -16,7 +16,8 @@ use katakv_core::{
 use serde::Serialize;
 use std::fmt;
 
-/// The name of a row, and the text of a replica's cell. An empty text stands for nothing.
+/// The name of a row, and the function that gives a replica's cell. An empty text means that there is nothing
+/// to show.
 type Row = (&'static str, fn(&Replica) -> String);
 
 /// The rows of the table.
@@ -72,7 +73,8 @@ pub const ROWS: [Row; 20] = [
         applied => format!("to {applied}"),
     }),
     ("other", |replica| {
-        let (staged, on_disk) = (replica.node().staged(), replica.disk().staged());
+        let staged = replica.node().staged();
+        let on_disk = replica.disk().staged();
         let staged = staged.map(|snapshot| format!("snapshot to {} waits for the disk", snapshot.last()));
         let on_disk = on_disk.map(|snapshot| format!("snapshot to {} is on the disk", snapshot.last()));
         let faults = facts([
@@ -107,7 +109,7 @@ pub const NODE_ROWS: [NodeRow; 7] = [
     ("applied to", |node| node.applied().index.to_string()),
 ];
 
-/// A state.
+/// A state as a table of text.
 #[derive(Serialize)]
 pub struct StateTable {
     /// The cells of each of [`ROWS`].
@@ -119,7 +121,7 @@ pub struct StateTable {
 }
 
 impl StateTable {
-    /// With the cells of [`NODE_ROWS`].
+    /// The table of real nodes, with the rows of [`NODE_ROWS`].
     pub fn of_nodes(nodes: &[Option<&MemNode>]) -> StateTable {
         let unknown = vec!["not in a recording".to_owned()];
         StateTable {
@@ -136,7 +138,7 @@ impl StateTable {
         }
     }
 
-    /// With these cells, and with what has been said in the place of the network.
+    /// A table with the given cells. The lines in `network` are shown in place of the messages in flight.
     pub fn of_rows(rows: Vec<Vec<String>>, network: Vec<String>) -> StateTable {
         let clients = Vec::new();
         StateTable {
@@ -211,7 +213,7 @@ impl fmt::Display for Ack {
     }
 }
 
-/// Those of the texts whose condition is true.
+/// The texts whose condition is true.
 fn facts<const N: usize>(facts: [(bool, &str); N]) -> impl Iterator<Item = String> {
     let facts = facts.into_iter().filter(|(is_true, _)| *is_true);
     facts.map(|(_, text)| text.to_owned())
@@ -222,8 +224,8 @@ fn epoch_and_vote(hard: HardState) -> String {
     format!("{}, {vote}", hard.epoch.0)
 }
 
-/// Nothing for an original voter. A replica does not record why it became a learner: it may have joined, lost
-/// its disk, or only doubted it.
+/// The cell for a replica's membership, which is empty for an original voter. A replica does not record why
+/// it became a learner: it may have joined, lost its disk, or only suspected that it had.
 fn membership(node: &MemNode) -> String {
     match node.membership() {
         Membership::Original => String::new(),
@@ -263,7 +265,7 @@ fn time(replica: &Replica) -> String {
     )
 }
 
-/// What the client table has of one client, a line for each write.
+/// The client table's record of one client as text, with a line for each write.
 pub fn client_record(id: EntryId, client: &ClientRecord) -> String {
     let ClientRecord {
         active,

@@ -1,8 +1,8 @@
 //! Recovery from a checkpoint.
 //!
-//! A server may write a checkpoint between any two steps, and then purge the records before it. That must change
-//! nothing, so it is no action of the model. Instead, each crash also recovers from a checkpoint of that moment, and
-//! compares the result with that of all records.
+//! A server may write a checkpoint between any two steps, and then purge the records before it. That must
+//! change nothing, so the model has no action for it. Instead, each crash also recovers from a checkpoint of
+//! that moment, and compares the result with a recovery from all records.
 
 use crate::world::disk::Disk;
 use crate::world::mutation::MemNode;
@@ -30,7 +30,8 @@ fn compare(checkpoint: &[Record], expected: &Recovery<MemLog>) -> Result<(), Str
             .try_for_each(|record| recovery.push_checkpoint(record.clone()));
         result.map(|()| recovery).map_err(|why| why.to_string())
     };
-    // The earlier records are still there, or they are purged. A crash may also have cut off an earlier checkpoint.
+    // Recovery may find the earlier records before the checkpoint, or they may be purged. It may also find an
+    // earlier checkpoint that a crash has cut off.
     let mut beginnings = vec![expected.clone()];
     let last = expected.state().1.last();
     for kept in 0..checkpoint.len() {

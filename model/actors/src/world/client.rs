@@ -27,7 +27,7 @@ use katakv_core::{
 };
 use serde::{Deserialize, Serialize};
 
-/// The client's name on the network. The replicas come before it.
+/// The client's id on the network, which follows the ids of the three initial replicas.
 pub const CLIENT: NodeId = NodeId(REPLICAS as u8);
 
 /// The second client's id, which is above the ids of all replicas.
@@ -40,14 +40,15 @@ pub(crate) const FIRST_READ: u64 = 1_000;
 /// The second client's reads are numbered from here.
 pub(crate) const SECOND_CLIENTS_READS: u64 = FIRST_READ + 100;
 
-/// A token travels as a reply that nobody has asked for.
+/// The request id that marks a handed-over session token. The token travels as an unsolicited reply.
 pub(crate) const TOKEN: RequestId = RequestId(u64::MAX);
 
 /// What the client does: its writes, if it has any, then reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Script {
-    /// The levels of its writes. The first one writes the key that it reads, the others another key.
+    /// The level of each write. The first write changes the key that the client reads, and the others change
+    /// another key.
     #[serde(deserialize_with = "super::scope::leaked")]
     pub writes: &'static [AckLevel],
     /// How many session read requests both clients send in all. A retry at another replica counts as one, and
@@ -63,12 +64,13 @@ pub(crate) struct Workload {
     pub(crate) first_write: u8,
     /// The key that the client reads.
     pub(crate) key: Bytes,
-    /// What each write changes, by its number.
+    /// The operation of each write, indexed by the write's number.
     pub(crate) ops: Vec<Op>,
     /// How many reads ask the leader first, as a `GET` at the Redis port does.
     pub(crate) linearizable_reads: u8,
     pub(crate) has_router: bool,
-    /// Whether a merge of three epochs just fails, as in the traces that releases up to 0.6.0 have stored.
+    /// Whether a merge of tokens from three epochs fails, as it does in the traces stored by releases up to
+    /// 0.6.0.
     pub(crate) has_former_merges: bool,
 }
 
@@ -78,7 +80,8 @@ impl Scope {
         if self.has_writing_client() { self.reads } else { 0 }
     }
 
-    /// The client actor that has sent the request, if one has. The first sends reads, and the writes if it has any.
+    /// The client actor that has sent `request`, if any. The first client sends reads and the script's
+    /// writes. The second client only reads.
     pub fn sender_of(&self, request: RequestId) -> Option<NodeId> {
         let script = self.client.as_ref()?;
         let is_read = |first: u64| (first..=first + u64::from(script.reads)).contains(&request.0);
@@ -104,17 +107,18 @@ pub(crate) enum RequestKind {
 /// The client's state: its session, the operation in progress, and any violations that it has observed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Client {
-    /// The newest position of its session token.
+    /// The newest position in the client's session token.
     pub seen: EntryId,
     /// The rest of the token: a position of an earlier epoch, which may be lost.
     pub in_doubt: Option<EntryId>,
-    /// Its first write was acknowledged, or a token has told it of that write.
+    /// Whether the client knows of the write to the key: from its acknowledgement, or from a handed-over
+    /// token.
     pub wrote: bool,
-    /// The client was told that an entry it had seen is lost.
+    /// Whether the client was told that an entry it had seen is lost.
     pub saw_lost: bool,
-    /// A reply missed its acknowledged write.
+    /// Whether a read has missed the client's acknowledged write.
     pub stale: bool,
-    /// A reply was older than one before.
+    /// Whether a read has returned an older state than the client had already seen.
     pub non_monotonic: bool,
     /// Whether a read has returned the value that was written to the key.
     pub has_read: bool,
@@ -174,7 +178,7 @@ impl Client {
         self.sent_writes.into()
     }
 
-    /// Whether its write is acknowledged and it has not read yet.
+    /// Whether the client's write is acknowledged, and the client has not sent a session read yet.
     pub(crate) fn is_between_write_and_read(&self) -> bool {
         self.wrote && self.sent_reads == 0
     }
@@ -251,7 +255,7 @@ impl Client {
         Request { id, body }
     }
 
-    /// The application continues without the entries that were reported as lost, if there are any.
+    /// Lets the application continue without the entries that were reported as lost, if there are any.
     fn accept_loss(&mut self, rules: &DynRules) {
         self.set_token(self.next_token(rules));
         if let Some(lost) = self.lost.take() {
@@ -282,10 +286,10 @@ impl Client {
             Reply::Written { at, .. } => {
                 let mut token = self.token();
                 workload.rules.record_write(&mut token, *at);
-                self.keep_doubt(workload.rules, token);
+                self.store_token(workload.rules, token);
                 self.observe_write(*at, id.0 == u64::from(workload.first_write));
             }
-            // A router sends a refused write again.
+            // With a router, a refused write is sent again.
             Reply::Refused(_) if workload.has_router => self.sent_writes -= 1,
             // The write has failed, or its outcome is unknown. The application continues without it.
             _ => {}
@@ -341,7 +345,7 @@ impl Client {
     }
 
     /// Stores `token`. The correct rules keep its `in_doubt` position, but a mutant may drop it.
-    fn keep_doubt(&mut self, rules: &DynRules, mut token: Token) {
+    fn store_token(&mut self, rules: &DynRules, mut token: Token) {
         token.in_doubt = token
             .in_doubt
             .filter(|lower| rules.leaves_in_doubt(*lower, token.newest));

@@ -1,26 +1,30 @@
 //! The operations of clients and their replies, for Stateright's linearizability tester.
 //!
-//! An operation begins when it reaches the leader and ends when its reply leaves. A real client's operation
-//! takes longer at both ends, and a history stays linearizable when operations take longer: this is the
-//! strictest reading. Each operation has a client of its own, because the operations of one client are
-//! already ordered in time. A write stays open if it is not answered, or if its level is `leader`, which
-//! promises no majority: it may have happened or not. So does an expiry, and a transaction in conflict.
+//! An operation begins when it reaches the leader, and ends when its reply leaves. This is the strictest
+//! interpretation: a real client's operation takes longer at both ends, and a history stays linearizable when
+//! operations take longer. Each operation has a client of its own, because the operations of one client are
+//! already ordered in time.
 //!
-//! The register holds the number of the write that has changed the key last. Other properties check what that write made of it.
+//! An operation that stays open may or may not have happened. A write stays open if it is not answered, or if
+//! its level is `leader`, which promises no majority. An expiry and a transaction in conflict also stay open.
+//!
+//! The register holds the number of the write that has changed the key last. Other properties check the value
+//! that this write has left.
 
 use stateright::semantics::register::{Register, RegisterOp, RegisterRet};
 use stateright::semantics::{ConsistencyTester, LinearizabilityTester};
 use std::collections::BTreeMap;
 
-/// The requests of linearizable reads are numbered from here, and so are their readers. A writer has the number of its write.
+/// The first request id of linearizable reads. A read's request id is also its client id in the history. The
+/// client id of a write is the write's number.
 pub(crate) const READERS: u64 = 500;
-/// Each expiry counts as a client, too.
+/// The first client id of expiries: each expiry counts as a client, too.
 const EXPIRIES: u64 = 100;
 
 /// One register's history. 0 is the value of an absent key.
 #[derive(Clone, Debug, PartialEq, Hash)]
 pub struct ClientHistory {
-    /// By client.
+    /// The operations, by client id.
     operations: BTreeMap<u64, Operation>,
     /// How many reads have begun.
     pub reads: u8,
@@ -35,17 +39,17 @@ impl Eq for ClientHistory {}
 #[derive(Clone, Debug, PartialEq, Hash)]
 struct Operation {
     op: RegisterOp<u8>,
-    /// The clients whose operations had ended when it began.
+    /// The clients whose operations had ended when this one began.
     after: Vec<u64>,
     reply: Option<RegisterRet<u8>>,
 }
 
-/// A read that no order of the operations explains. Each number is that of a write.
+/// A read that no order of the operations explains. All numbers in the fields are numbers of writes.
 pub(crate) struct ImpossibleRead {
     pub(crate) got: Option<u8>,
-    /// The writes that had ended when it began.
+    /// The writes that had ended when the read began.
     pub(crate) writes_before: Vec<u8>,
-    /// What the reads have got that had ended by then, if it is something else.
+    /// The results of the reads that had ended when this read began, where they differ from `got`.
     pub(crate) reads_before: Vec<Option<u8>>,
 }
 
@@ -77,7 +81,7 @@ impl ClientHistory {
         self.reads += 1;
     }
 
-    /// A reader got the value of `write`, or none.
+    /// Records that `reader` got the value of `write`, or no value.
     pub(crate) fn read_ends(&mut self, reader: u64, write: Option<u8>) {
         self.answered += 1;
         let value = write.map_or(0, |write| write + 1);
@@ -113,12 +117,14 @@ impl ClientHistory {
     }
 
     fn begin(&mut self, client: u64, op: RegisterOp<u8>) {
-        let (after, reply) = (self.replies().into_keys().collect(), None);
+        let after = self.replies().into_keys().collect();
+        let reply = None;
         let earlier = self.operations.insert(client, Operation { op, after, reply });
         assert!(earlier.is_none(), "each operation begins once");
     }
 
-    /// Only a reply can contradict the history, so only here is it checked.
+    /// Ends the operation of `client`, and checks linearizability. Only a reply can contradict the history,
+    /// so no other method checks it.
     fn end(&mut self, client: u64, reply: RegisterRet<u8>) {
         let operation = self.operations.get_mut(&client).expect("it has begun");
         assert!(
@@ -138,10 +144,11 @@ impl ClientHistory {
             .collect()
     }
 
-    /// The tester tries every order of the open operations. So it gets only those that can explain a reply:
-    /// the others may never have happened.
+    /// Builds a tester from the history. Of the open operations it gets only those that can explain a reply,
+    /// because it tries every order of them. The others may never have happened.
     fn tester(&self) -> Result<LinearizabilityTester<u64, Register<u8>>, String> {
-        let (mut tester, mut replies) = (LinearizabilityTester::new(Register(0)), self.replies());
+        let mut tester = LinearizabilityTester::new(Register(0));
+        let mut replies = self.replies();
         let was_read = |value| replies.values().any(|reply| *reply == RegisterRet::ReadOk(value));
         let mut operations = Vec::from_iter(&self.operations);
         operations.retain(|(_, it)| {

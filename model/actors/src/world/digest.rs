@@ -1,5 +1,6 @@
-//! Hashing for fingerprints: the same in every build and on every machine, so that random walks can be
-//! repeated anywhere. Fast on the short words that states consist of.
+//! The hash function for fingerprints of states. It gives the same result in every build and on every
+//! machine, so that random walks can be repeated anywhere. It is fast on the small integers that states
+//! consist of.
 //!
 //! One 64 x 64 -> 128 bit multiplication folds in each word, and its halves are xor-ed, as ahash does. This
 //! protects against accidents, not against malice.

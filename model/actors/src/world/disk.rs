@@ -1,4 +1,4 @@
-//! A replica's disk: which records are synced, and which a crash may still take.
+//! A replica's disk: which records are synced, and which a crash may still lose.
 
 use crate::world::digest::Digest;
 use katakv_core::{EntryId, HardState, MemLog, NodeId, Payload, Record, Recovery, Snapshot};
@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
-/// One ordered sequence of records. The synced ones are kept as what recovery makes of them. The others wait,
-/// oldest first, and a crash keeps any prefix of them.
+/// A disk, as one ordered sequence of records. The synced records are kept as the state that recovery builds
+/// from them. The unsynced ones wait in a queue, oldest first, and a crash keeps any prefix of them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Disk {
     synced: Recovery<MemLog>,
@@ -19,12 +19,13 @@ pub struct Disk {
     earlier: Option<VecDeque<Recovery<MemLog>>>,
 }
 
-/// How many synced records there must be, so that the damaged one is not the tail.
+/// How many synced records a disk needs before one can be damaged. The damaged record must not be the last
+/// one, or it would look like a torn tail.
 pub(crate) const DAMAGE_DEPTH: u8 = 2;
 
 impl Disk {
-    /// An empty disk. `quarantine` is as in `Limits`. Only a `corruptible` one may lose synced records, except
-    /// all of them.
+    /// An empty disk. `quarantine` is as in `Limits`. Any disk can be lost as a whole, but only a
+    /// `corruptible` one can lose some of its synced records.
     pub(crate) fn new(quarantine: bool, corruptible: bool) -> Disk {
         Disk {
             synced: Recovery::new(MemLog::default(), quarantine),
@@ -82,7 +83,8 @@ impl Disk {
         earlier.get(earlier.len().checked_sub(records.into())?)
     }
 
-    /// Goes back to that state, and loses the unsynced records as well. Returns what recovery then finds.
+    /// Rolls the disk back by `records` synced records, and drops the unsynced ones. Returns what recovery
+    /// then finds.
     pub(crate) fn go_back(&mut self, records: u8) -> Option<Recovery<MemLog>> {
         self.synced = self.before(records)?.clone();
         self.unsynced.clear();
@@ -109,15 +111,15 @@ impl Disk {
         }
     }
 
-    /// A crash keeps the oldest `keep` unsynced records and drops the rest. Returns what recovery then
-    /// finds.
+    /// Simulates a crash that keeps the oldest `keep` unsynced records and drops the rest. Returns what
+    /// recovery then finds.
     pub(crate) fn crash(&mut self, keep: usize) -> Recovery<MemLog> {
         self.sync(keep);
         self.unsynced.clear();
         self.synced.clone()
     }
 
-    /// The digest with the replicas renamed. Only votes name them.
+    /// The disk's digest with the replicas renamed. Only votes contain replica ids.
     pub(crate) fn digest_renamed(&self, name: impl Fn(NodeId) -> NodeId) -> u64 {
         let renamed = |hard: HardState| HardState {
             vote: hard.vote.map(&name),

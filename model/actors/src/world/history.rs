@@ -14,7 +14,7 @@ use std::hash::{Hash, Hasher};
 /// The condition of a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Expects {
-    /// None.
+    /// The write has no condition.
     Anything,
     /// The key does not exist.
     Absent,
@@ -22,18 +22,18 @@ pub enum Expects {
     Version(EntryId),
 }
 
-/// A write that was acknowledged. What the properties promise, they promise about these.
+/// A write that was acknowledged. The properties state their guarantees about these writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Ack {
     /// The number of the write. Every write has a value of its own.
     pub write: u8,
-    /// Its entry, which is the session's token.
+    /// The id of the write's entry, which is also the token of the writer's session.
     pub at: EntryId,
-    /// Its level.
+    /// The level at which the write was acknowledged.
     pub level: AckLevel,
-    /// The replica that acknowledged it.
+    /// The replica that acknowledged the write.
     pub node: NodeId,
-    /// That replica has lost its disk since, or the disk has gone back, or it has left its group.
+    /// Whether that replica has since lost its disk, had its disk rolled back, or left its group.
     pub is_disk_lost: bool,
 }
 
@@ -46,12 +46,13 @@ pub struct History {
     pub levels: Vec<AckLevel>,
     /// Which of the writes were transactions, in order.
     pub transactions: Vec<u8>,
-    /// The leader's clock when it appended each write, in milliseconds. Only kept where writes have a TTL. With retries, several
-    /// leaders may append one write, and each epoch has places of its own.
+    /// The leader's clock when it appended each write, in milliseconds. Only kept in scopes with a TTL. With
+    /// retries, several leaders may append one write, so each epoch has its own range of indexes.
     pub accepted_at_ms: Vec<u64>,
     /// The outcomes that were reported to clients, by entry, except the [`Outcome::Done`] of a put or a delete.
     pub outcomes: BTreeSet<(EntryId, Outcome)>,
-    /// The entries that some log has dropped, from index 1: what a whole log would still hold.
+    /// The entries that a compaction or a snapshot has dropped from some log, from index 1. Properties use
+    /// them to reconstruct the whole log.
     pub dropped: Vec<Entry>,
     /// Every election result that a leader has published, in order. Only kept where there is a router.
     pub published: Vec<Elected>,
@@ -64,13 +65,13 @@ pub struct History {
     pub crashes: u8,
     /// Heartbeat timeouts so far.
     pub heartbeats: u8,
-    /// Election timeouts so far, where a replica asks for pre-votes first.
+    /// Election timeouts so far at which a replica asks for pre-votes first.
     pub pre_votes: u8,
     /// Compactions so far.
     pub compactions: u8,
     /// Leadership transfers so far.
     pub transfers: u8,
-    /// Lost disks so far. It is also the rebuild id of the replica that was rebuilt last.
+    /// Lost disks so far. This count is also the rebuild id of the replica that was rebuilt last.
     pub losses: u8,
     /// How often a replica's clock has advanced.
     pub ticks: u8,
@@ -82,7 +83,7 @@ pub struct History {
     pub undos: u8,
     /// How often the router has forgotten everything.
     pub router_resets: u8,
-    /// Whether it did so between the client's acknowledged write and its first read.
+    /// Whether the router was reset between the client's acknowledged write and its first read.
     pub reset_within_session: bool,
 
     /// Which of the first sixteen step properties were violated, as bits. Correct rules violate none.
@@ -92,8 +93,8 @@ pub struct History {
     pub suspecting: u8,
     /// The replicas that have ever lost their disk, as bits by id.
     pub lost: u8,
-    /// Those of them that have not yet committed the entry that makes them voters again. The history keeps
-    /// this so that properties need not believe the replicas.
+    /// The replicas that have lost their disk and have not yet committed their promotion entry, as bits by
+    /// id. The history tracks this so that properties need not trust the replicas.
     pub rebuilding: u8,
     /// The replicas whose disk has gone back to an earlier state, as bits by id.
     pub went_back: u8,
@@ -104,7 +105,7 @@ pub struct History {
 pub struct IdempotentWrites {
     /// Registrations so far.
     pub registrations: u8,
-    /// The id of the first client that has registered. All writes are its own.
+    /// The id of the first client that has registered. This client sends all the writes.
     pub client: Option<EntryId>,
     /// The condition of each write.
     pub expects: Vec<Expects>,
@@ -115,7 +116,7 @@ pub struct IdempotentWrites {
 }
 
 impl IdempotentWrites {
-    /// The client may say that it needs no results up to this number: it knows all of them.
+    /// The highest `done` that the client may send: it can know the results of all writes up to this number.
     pub(crate) fn done_max(&self) -> u8 {
         self.answered.trailing_ones() as u8
     }
@@ -126,7 +127,7 @@ fn contains(set: u8, node: NodeId) -> bool {
 }
 
 impl History {
-    /// Where the clocks of the leader of `epoch` begin in `accepted_at_ms`.
+    /// The index in `accepted_at_ms` at which the times of the leader of `epoch` begin.
     pub(crate) fn first_clock(scope: &Scope, epoch: Epoch) -> usize {
         match scope.retries {
             0 => 0,
@@ -134,7 +135,7 @@ impl History {
         }
     }
 
-    /// The writes so far that are no transactions.
+    /// The number of writes so far, not counting transactions.
     pub(crate) fn writes(&self) -> usize {
         self.levels.len() - self.transactions.len()
     }
@@ -149,7 +150,7 @@ impl History {
         contains(self.lost, node)
     }
 
-    /// Whether `node` has lost its disk and is not a voter again.
+    /// Whether `node` has lost its disk and has not become a voter again yet.
     pub(crate) fn is_rebuilding(&self, node: NodeId) -> bool {
         contains(self.rebuilding, node)
     }
@@ -166,7 +167,7 @@ impl History {
             ack.is_disk_lost = true;
         }
         if loss == Loss::ALL_RECORDS {
-            // The record of a rebuild is gone, too.
+            // The record of an unfinished rebuild is lost, too.
             self.rebuilding &= !(1 << node.0);
         }
         match loss {
@@ -183,7 +184,8 @@ impl History {
             .extend(log.entries_after(Index(known as u64), more, usize::MAX));
     }
 
-    /// `node` has acknowledged the write that `request` asked for. Requests have the numbers of their writes.
+    /// Records that `node` has acknowledged the write of `request`. A request's id is the number of its
+    /// write.
     pub(crate) fn acknowledge(&mut self, request: RequestId, at: EntryId, node: NodeId) {
         let write = request.0 as u8;
         let level = self.levels[usize::from(write)];
@@ -201,7 +203,7 @@ impl History {
         }
     }
 
-    /// What is spent of most budgets, as one word. No cached property reads it.
+    /// The counters of most budgets, packed into one word. No cached property reads them.
     pub fn spent(&self) -> u64 {
         u64::from_le_bytes([
             self.crashes,
@@ -215,7 +217,7 @@ impl History {
         ])
     }
 
-    /// The digest of the lists that name no replica.
+    /// The digest of the parts of the history that do not depend on replica ids.
     pub(crate) fn digest_without_names(&self) -> u64 {
         let mut hasher = Digest::default();
         for ack in &self.acks {
@@ -232,16 +234,16 @@ impl History {
         hasher.finish()
     }
 
-    /// The digest of the rest, with the replicas renamed.
+    /// The digest of the parts that `spent` and `digest_without_names` leave out, with the replicas renamed.
     pub(crate) fn digest_renamed(&self, name: impl Fn(NodeId) -> NodeId) -> u64 {
         let [low, high] = self.broken.to_le_bytes();
         let mut hasher = Digest::default();
-        // All the sets are renamed at once: a search does this for each state that it generates.
+        // Rename all four sets at once, because a search runs this for each state that it generates.
         let sets = u32::from_le_bytes([self.suspecting, self.lost, self.rebuilding, self.went_back]);
         let renamed = MEMBERS.map(|member| (sets >> member.0 & 0x0101_0101) << name(member).0);
         let rest = u32::from_le_bytes([self.router_resets, self.reset_within_session.into(), low, high]);
         hasher.write_u64(u64::from(renamed.iter().sum::<u32>()) << 32 | u64::from(rest));
-        // The joining nodes are in none of the renamed sets.
+        // The renamed sets lack the joining nodes, so hash their bits separately.
         let of_moves = (self.moves, self.undos, sets >> JOINING.0 & 0x0707_0707);
         if of_moves != (0, 0, 0) {
             of_moves.hash(&mut hasher);
@@ -250,7 +252,7 @@ impl History {
             name(ack.node).hash(&mut hasher);
         }
         if !self.published.is_empty() {
-            // A sum, because two results of one epoch have no order.
+            // Sum the digests, because two results of one epoch have no order.
             let results = self.published.iter();
             let results = results.map(|result| digest(&(result.epoch, name(result.leader))));
             hasher.write_u64(results.fold(0, u64::wrapping_add));

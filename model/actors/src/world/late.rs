@@ -1,24 +1,26 @@
 //! How late a message is, counted in restarts.
 //!
-//! A server names each start by a random number. The model counts back from the present starts instead, so that two states
-//! are equal if they differ only in how often a node has restarted.
+//! A server identifies each start of a node by a random number. The model counts back from the current start
+//! instead, so that two states are equal if they differ only in how often a node has restarted.
 
 use katakv_policy::incarnation::{Envelope, Incarnation};
 
-/// The default is a message between two starts that still run.
+/// The restarts that a message has outlived. The default means that neither end has restarted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Late {
     /// How often the sender has restarted since it sent the message.
     pub(crate) restarts: u8,
-    /// Whether the message is an answer to an earlier start of its receiver. No rule reads this of other messages.
+    /// Whether the message answers the rollback check of an earlier start of its receiver. For other
+    /// messages, no rule reads which start they are for.
     pub(crate) is_for_earlier_start: bool,
 }
 
 impl Late {
-    /// The name of the start of a node that runs now.
+    /// The incarnation of a node's current start.
     pub(crate) const PRESENT: Incarnation = Incarnation(0);
 
-    /// What the receiver's node knows about such a message.
+    /// What the receiving node knows about the connection and the incarnations of a message that is this
+    /// late.
     pub(crate) fn envelope(self) -> Envelope {
         Envelope {
             connection: u64::from(u8::MAX - self.restarts),
@@ -27,7 +29,7 @@ impl Late {
         }
     }
 
-    /// The same as one number, which is 0 for the default.
+    /// Packs both fields into one number, which is 0 for the default.
     pub(crate) fn code(self) -> u16 {
         2 * u16::from(self.restarts) + u16::from(self.is_for_earlier_start)
     }

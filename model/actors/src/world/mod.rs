@@ -1,4 +1,4 @@
-//! What the model consists of.
+//! The parts of the model: replicas, disks, the network, clients, and the bounds of a search.
 //!
 //! | file | what it holds |
 //! |---|---|

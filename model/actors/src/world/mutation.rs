@@ -1,8 +1,8 @@
 //! The protocol as the checker runs it: the correct one, or the one that a mutant breaks.
 //!
-//! A mutant breaks one thing. Either it overrides a decision of the core ([`Rules`]). Or it leaves the core
-//! as it is, and changes what is around it: what a replica is given, what it sends and persists, how its disk
-//! behaves, or how it answers a question.
+//! A mutant breaks one thing, in one of two ways. It may override a decision of the core ([`Rules`]). Or it
+//! changes the code around the core: a replica's inputs, what the replica sends and persists, how its disk
+//! behaves, or how it answers a read-only request.
 
 use katakv_core::session::{Merge, Next, Read, Token};
 use katakv_core::{
@@ -17,7 +17,8 @@ pub(crate) const NO_REQUESTER: RequestId = RequestId(u64::MAX);
 /// A replica with log and store in memory.
 pub type MemNode = Node<MemLog, MemStore>;
 
-/// [`katakv_core::step`]. That one is generic, so each crate with rules of its own would compile the whole protocol again.
+/// Calls [`katakv_core::step`]. That function is generic, so without this wrapper each crate with rules of
+/// its own would compile the whole protocol again.
 #[inline(never)]
 pub(crate) fn step(rules: &dyn Rules, node: &mut MemNode, input: Input, effects: &mut Vec<Effect>) {
     katakv_core::step(rules, node, input, effects);
@@ -34,7 +35,7 @@ pub trait Mutation: Send + Sync {
     /// Edits an input, just before the replica takes it.
     fn edit_input(&self, _node: &MemNode, _input: &mut Input) {}
 
-    /// Whether the replica's disk reports records as synced that a crash can still take.
+    /// Whether the replica's disk reports records as synced that a crash can still lose.
     fn disk_lies(&self, _node: &MemNode) -> bool {
         false
     }
@@ -42,7 +43,7 @@ pub trait Mutation: Send + Sync {
     /// Edits records, messages and replies, just after the replica has taken `input`.
     fn edit_effects(&self, _input: &Input, _node: &MemNode, _effects: &mut Vec<Effect>) {}
 
-    /// Another store for the replica after a step, if the mutant changes it.
+    /// Returns a replacement for the replica's store after a step, if the mutant changes the store.
     fn edit_store(&self, _before: &MemNode, _after: &MemNode) -> Option<MemStore> {
         None
     }
@@ -50,18 +51,18 @@ pub trait Mutation: Send + Sync {
     /// Edits what a replica reads from its disk when it restarts.
     fn edit_recovery(&self, _found: &mut Recovery<MemLog>) {}
 
-    /// Whether a replica truncates its records at a damaged one, although others follow, and goes on with the
-    /// rest.
+    /// Whether recovery truncates the records at a damaged one, although others follow, and continues with
+    /// the records before it.
     fn cuts_damage(&self) -> bool {
         false
     }
 
-    /// One step of a replica.
+    /// Runs one step of a replica, with the mutant's edits.
     fn step(&self, node: &mut MemNode, mut input: Input, effects: &mut Vec<Effect>) {
         let before = node.clone();
         self.edit_input(&before, &mut input);
         if let Input::Synced(count) = &mut input {
-            // A disk that lies has reported them before.
+            // A lying disk has already reported these records as synced.
             *count = (*count).min(node.records_in_flight());
         }
         step(&Correct, node, input.clone(), effects);
@@ -82,37 +83,41 @@ pub trait Mutation: Send + Sync {
         }
     }
 
-    /// As [`katakv_core::session_read`].
+    /// Decides a session read. Calls [`katakv_core::session_read`], unless a mutant overrides it.
     fn session_read(&self, log: &MemLog, applied: EntryId, seen: EntryId) -> SessionRead {
         katakv_core::session_read(log, applied, seen)
     }
 
-    /// As [`katakv_core::fate`].
+    /// The fate of the entry `at`. Calls [`katakv_core::fate`], unless a mutant overrides it.
     fn fate(&self, log: &MemLog, applied: EntryId, at: EntryId) -> Fate {
         katakv_core::fate(log, applied, at)
     }
 
-    /// As [`katakv_core::level_status`].
+    /// Reports whether the entry `at` has reached `level`. Calls [`katakv_core::level_status`], unless a
+    /// mutant overrides it.
     fn level_status(&self, node: &MemNode, at: EntryId, level: AckLevel) -> Reply {
         katakv_core::level_status(node, at, level)
     }
 
-    /// As [`katakv_core::stale_read`].
+    /// Answers a stale read. Calls [`katakv_core::stale_read`], unless a mutant overrides it.
     fn stale_read(&self, node: &MemNode, key: &Bytes) -> Reply {
         katakv_core::stale_read(node, key)
     }
 
-    /// As [`Node::awaits_expiry`].
+    /// Whether `request` must wait for an overdue key to expire. Calls [`Node::awaits_expiry`], unless a
+    /// mutant overrides it.
     fn awaits_expiry(&self, node: &MemNode, request: &RequestBody, arrived_ms: u64) -> bool {
         node.awaits_expiry(request, arrived_ms)
     }
 
-    /// As `Node::removal_for`.
+    /// The write that removes the overdue keys of the `waiting` requests. Calls `Node::removal_for`, unless a
+    /// mutant overrides it.
     fn removal_for(&self, node: &MemNode, waiting: &[RequestBody], now_ms: u64) -> Option<RequestBody> {
         node.removal_for(waiting, now_ms)
     }
 
-    /// As [`Node::confirms`].
+    /// Whether the log shows that these keys have stayed absent. Calls [`Node::confirms`], unless a mutant
+    /// overrides it.
     fn confirms(&self, node: &MemNode, absences: &Absences) -> bool {
         node.confirms(absences)
     }
@@ -148,12 +153,12 @@ pub trait Mutation: Send + Sync {
         token.forget(lost);
     }
 
-    /// As [`Directory::hear`].
+    /// Gives the router an election result. Calls [`Directory::hear`], unless a mutant overrides it.
     fn hear(&self, directory: &mut Directory, result: Elected) {
         directory.hear(result);
     }
 
-    /// As [`Directory::correct`].
+    /// Corrects the router's guess of the leader. Calls [`Directory::correct`], unless a mutant overrides it.
     fn correct(&self, directory: &mut Directory, leader: Option<NodeId>) {
         directory.correct(leader);
     }

@@ -1,9 +1,10 @@
-//! The network between the actors, which is Stateright's, in each of its three kinds.
+//! The network between the actors: a wrapper around Stateright's three kinds of network.
 //!
 //! No action loses a message. On an unordered network, a message that is never delivered is a lost one, and
 //! every property is about replicas and disks, not about what is in flight.
 //!
-//! Where restarted replicas ask their peers, a restart leaves the node's messages in flight, and marks them as [`Late`].
+//! In scopes with the rollback check, a restart leaves the node's messages in flight, and marks them as
+//! [`Late`].
 
 use crate::world::client_history::READERS;
 use crate::world::digest::{digest, mix};
@@ -31,7 +32,7 @@ impl Msg {
         matches!(self, Msg::Request(Request { id, .. }) | Msg::Reply(id, _) if id.0 < READERS)
     }
 
-    /// The input of the replica that gets the message. A reply goes to no replica.
+    /// The input that the message becomes at a replica. `None` for a reply, which goes to no replica.
     pub(crate) fn input(&self, from: NodeId) -> Option<Input> {
         match self {
             Msg::Peer(message) => {
@@ -44,8 +45,9 @@ impl Msg {
     }
 }
 
-/// A message in flight, as actors send it. It is shared and has its digest, because each step copies and hashes the network.
-/// It names its sender and receiver itself, because a router passes it on: Stateright's addresses are those of one hop.
+/// A message in flight, as actors send it. States share the envelope, and it caches its digest, because each
+/// step copies and hashes the network. It has its own sender and receiver, because a router may forward it,
+/// and Stateright's addresses cover only one hop.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Envelope {
     /// The sender.
@@ -80,23 +82,24 @@ impl Envelope {
         })
     }
 
-    /// The same message, so late.
+    /// A copy of the envelope that is marked as `late`.
     pub(crate) fn delayed(&self, late: Late) -> Arc<Envelope> {
         Arc::new(Envelope { late, ..self.clone() })
     }
 
-    /// Each start of the sender has a connection of its own.
+    /// Identifies the message's connection. Each start of the sender has a connection of its own.
     fn channel(&self) -> (NodeId, NodeId, Late) {
         (self.from, self.to, self.late)
     }
 
-    /// The digest of what a replica gets from it.
+    /// The digest of the input that the receiving replica gets: the sender and the message.
     pub(crate) fn delivery_digest(&self) -> u64 {
         mix([self.from.0.into(), self.digest])
     }
 
-    /// The same as Stateright addresses it. Stateright has one connection for each pair of addresses, so each earlier start of a
-    /// node is a source of its own, above the addresses of the actors.
+    /// Wraps the envelope in Stateright's addresses. Stateright has one connection for each pair of
+    /// addresses, so each earlier start of a node gets a source address of its own, above the addresses of
+    /// the actors.
     pub(crate) fn addressed(self: Arc<Self>) -> actor::Envelope<Arc<Envelope>> {
         actor::Envelope {
             src: Id::from(usize::from(self.late.code()) << u8::BITS | usize::from(self.from.0)),
@@ -120,10 +123,10 @@ pub(crate) fn address(node: NodeId) -> Id {
 /// How messages travel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NetworkKind {
-    /// First in, first out between any two: one TCP connection for each direction. A connection breaks when its
-    /// receiver crashes.
+    /// First in, first out between any two nodes, like one TCP connection for each direction. A connection
+    /// breaks when its receiver crashes.
     Ordered,
-    /// In any order, each at most once: connections break, and what was on them is lost or late.
+    /// In any order, each at most once: connections break, and their messages are lost or late.
     Unordered,
     /// In any order, any number of times. A client's write and its reply arrive at most once.
     Duplicating,
@@ -153,7 +156,7 @@ impl<'a> Network<'a> {
         }
     }
 
-    /// The same network after `sent` was sent.
+    /// A copy of the network with the messages in `sent` added.
     pub(crate) fn with(self, sent: &[Arc<Envelope>]) -> InFlight {
         Network::of(self.kind(), self.sorted().into_iter().chain(sent).cloned())
     }
@@ -167,8 +170,9 @@ impl<'a> Network<'a> {
         }
     }
 
-    /// Visits each message, with the number of those that must arrive before it. Only the messages of one connection come in
-    /// a certain order. Stateright's `iter_all` repeats messages in 0.31.
+    /// Visits each message, with the number of messages that must arrive before it. Only the messages of one
+    /// connection are visited in a defined order. This avoids Stateright's `iter_all`, which repeats messages
+    /// in 0.31.
     #[inline]
     fn visit(self, mut visit: impl FnMut(&'a Arc<Envelope>, usize)) {
         match self.0 {
@@ -188,7 +192,7 @@ impl<'a> Network<'a> {
         }
     }
 
-    /// Whether such a message is in flight.
+    /// Whether a message that satisfies the predicate is in flight.
     #[inline]
     pub fn has(self, is_it: impl Fn(&Envelope) -> bool) -> bool {
         let mut found = false;
@@ -208,14 +212,15 @@ impl<'a> Network<'a> {
         envelopes
     }
 
-    /// Explorer addresses and random walks number the possible steps, so their order must not be that of a hash table.
+    /// Sorts the envelopes into a reproducible order. The Explorer's URLs and random walks refer to the
+    /// possible steps by number, so the order must not be that of a hash table.
     fn sort(self, envelopes: &mut [&Arc<Envelope>]) {
         let is_unordered = self.kind() != NetworkKind::Ordered;
         envelopes.sort_by_key(|it| (it.channel(), is_unordered.then_some((it.digest, it.named))));
     }
 
-    /// The messages that Stateright offers to deliver next, in the same order. Of equal messages from several starts, there is
-    /// only the one that a delivery takes.
+    /// The messages that Stateright offers to deliver next, in the order of [`Network::envelopes`]. If
+    /// several starts of a node have sent equal messages, this returns only the one that a delivery takes.
     pub fn deliverable(self) -> impl Iterator<Item = &'a Envelope> {
         let mut offered = Vec::from_iter(self.0.iter_deliverable().map(|it| it.msg));
         self.sort(&mut offered);
@@ -227,8 +232,9 @@ impl<'a> Network<'a> {
 
     /// The message that a delivery takes; `None` if it is not in flight.
     ///
-    /// An action cannot say which start has sent a message. Of equal ones it takes the oldest, since the others stay admitted for
-    /// at least as long. Of equal questions it takes the newest, since the answers to the others reach nobody.
+    /// An action cannot say which start of a node has sent a message. Among equal messages, a delivery takes
+    /// the oldest, because the receiver accepts the others for at least as long. Among equal questions of a
+    /// rollback check it takes the newest, because the answers to the others would reach nobody.
     pub(crate) fn find(self, from: NodeId, to: NodeId, msg: &Msg) -> Option<&'a Arc<Envelope>> {
         let is_question = matches!(msg, Msg::Peer(message) if message.is_question());
         let mut best = None;
@@ -249,10 +255,11 @@ impl<'a> Network<'a> {
         let mut sum = 0u64;
         self.visit(|envelope, ahead| {
             let named = envelope.named.map_or(0, |node| 1 + u64::from(name(node).0));
-            let (from, to) = (u64::from(name(envelope.from).0), u64::from(name(envelope.to).0));
+            let from = u64::from(name(envelope.from).0);
+            let to = u64::from(name(envelope.to).0);
             let late = u64::from(envelope.late.code());
             let ends = late << 56 | named << 48 | from << 32 | to << 16 | ahead as u64;
-            // A sum, because the messages come in no order.
+            // Sum the digests, because the messages are visited in no defined order.
             sum = sum.wrapping_add(mix([ends, envelope.digest]));
         });
         sum

@@ -5,13 +5,13 @@ use katakv_core::{NodeId, REPLICAS};
 /// The members of the one replication group that is modelled.
 pub const MEMBERS: [NodeId; REPLICAS] = [NodeId(0), NodeId(1), NodeId(2)];
 
-/// The first joining node: it is no member until a move. The id before it is the client's.
+/// The first joining node, which becomes a member only by a move. The id before it is the client's.
 pub const JOINING: NodeId = NodeId(4);
 
 /// Every id that a replica can have.
 pub const NODES: [NodeId; 6] = [NodeId(0), NodeId(1), NodeId(2), JOINING, NodeId(5), NodeId(6)];
 
-/// How long an array is that has a place for each of them, by id.
+/// The length of an array that is indexed by replica id.
 pub(crate) const IDS: usize = NODES.len() + 1;
 
 const _: () = assert!(IDS <= 8, "sets of replicas are a `u8`");

@@ -3,25 +3,29 @@
 use crate::world::start::Starts;
 use katakv_core::{EntryId, Index, Log, MemLog, Members};
 
-/// It is part of the replica's state.
+/// The observer's record of one replica. It counts as part of that replica's state.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Past {
     /// The id of each rebuild that the replica has begun.
     pub(crate) rebuild_ids: Vec<u64>,
-    /// The number of the last loss that it has suffered, among those of all replicas.
+    /// The number of the replica's latest disk loss. Losses are numbered across all replicas.
     pub(super) loss: u64,
-    /// Whether its disk has gone back since its last rebuild began.
+    /// Whether the replica's disk has gone back since its last rebuild began.
     pub(super) has_gone_back: bool,
-    /// Whether it has ever restarted, also with another disk. Only kept where disks go back.
+    /// Whether the replica has ever restarted, even with another disk. Only kept in scopes where disks can go
+    /// back.
     pub(crate) has_crashed: bool,
-    /// The sum of the numbers of all its losses. Only the start ids of earlier releases depend on it.
+    /// The sum of the numbers of all the replica's losses. Only the start ids of earlier releases depend on
+    /// it.
     pub(super) losses_summed: u64,
     pub(super) starts: Starts,
-    /// The last group that it knew to be committed before a restart, until it knows that again.
+    /// The last group that the replica knew to be committed before a restart. Cleared once it knows that
+    /// again.
     pub(super) forgotten: Option<(Index, Members)>,
-    /// The entries that a leader has replaced, until the disk has one of a later epoch.
+    /// The entries that a leader has replaced in this log. Each stays until the disk has an entry of a later
+    /// epoch.
     pub(crate) replaced: Vec<EntryId>,
-    /// Whether its node knows that the replica is still in the directory of a bootstrap member.
+    /// Whether the node knows that the replica still runs in a directory that the bootstrap record lists.
     pub(crate) is_bootstrap_member: bool,
 }
 
@@ -30,7 +34,8 @@ fn lacks(log: &MemLog, id: &EntryId) -> bool {
 }
 
 impl Past {
-    /// A leader's message has made the log `before` into the log `after`.
+    /// Records the entries that a leader's message has replaced, by changing the log from `before` to
+    /// `after`.
     pub(super) fn note_replaced(&mut self, before: &MemLog, after: &MemLog) {
         let indexes = (1..=before.last().index.0).rev().map(Index);
         let ids = indexes.filter_map(|index| Some(EntryId::new(before.epoch_at(index)?, index)));
@@ -39,7 +44,8 @@ impl Past {
             .extend(gone.filter(|id| after.last().epoch <= id.epoch));
     }
 
-    /// After each step: an entry that is back, or followed by a later epoch in memory and on the disk, is no longer missed.
+    /// Forgets each replaced entry that is back in the log, or that a later epoch follows both in memory and
+    /// on the disk. Runs after each step.
     pub(super) fn settle(&mut self, log: &MemLog, synced: &MemLog) {
         let epoch = synced.last().epoch.min(log.last().epoch);
         self.replaced.retain(|id| lacks(log, id) && epoch <= id.epoch);

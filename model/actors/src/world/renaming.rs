@@ -1,4 +1,4 @@
-//! New names for the replicas.
+//! Permutations of the replicas' ids, for the symmetry reduction.
 
 use katakv_core::{NodeId, REPLICAS};
 
@@ -10,7 +10,7 @@ impl Renaming {
     /// Every replica keeps its name.
     pub const IDENTITY: Renaming = Renaming([0, 1, 2]);
 
-    /// All of them.
+    /// All six renamings.
     pub const ALL: [Renaming; 6] = [
         Renaming::IDENTITY,
         Renaming([0, 2, 1]),
@@ -42,7 +42,8 @@ impl Renaming {
 
     /// The renamings after which the replicas are in the order of their `signatures`.
     pub(crate) fn sorting(signatures: [u64; REPLICAS]) -> impl Iterator<Item = Renaming> {
-        // Bits and no branches: signatures are random, so the processor cannot predict their order.
+        // Use a bit mask instead of branches: signatures are random, so the processor cannot predict their
+        // order.
         let sorts = |renaming: Renaming| {
             let [first, second, third] = renaming.inverse().0.map(|id| signatures[usize::from(id)]);
             u8::from(first <= second) & u8::from(second <= third)

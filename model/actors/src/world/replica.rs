@@ -22,7 +22,7 @@ const PANICS: &str = "fails an assertion of the protocol";
 /// The decisions of the protocol: the correct ones or a mutant's.
 pub type DynRules = dyn Mutation;
 
-/// A node and its machine.
+/// The protocol's node, with the disk, the timer and the clock of its machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Replica {
     node: Node<MemLog, MemStore>,
@@ -30,9 +30,10 @@ pub struct Replica {
     timer: Timer,
     /// The store at the last compaction: at least this much is on the store's own disk.
     flushed: MemStore,
-    /// What it has refused, or which assertion has failed, in words that follow its name.
+    /// What the replica has refused, or which assertion it has failed, as a phrase that follows the replica's
+    /// name.
     refusal: Option<Arc<str>>,
-    /// How a step of it has left the proved protocol, if one has.
+    /// How a step of the replica has departed from the proved protocol, if one has.
     departure: Option<Arc<str>>,
     clock_ms: u64,
     past: Past,
@@ -44,21 +45,21 @@ pub struct Replica {
 pub enum Event {
     /// The protocol gets an input.
     Input(Input),
-    /// It crashes and restarts, as in [`Action::Crash`](crate::Action::Crash).
+    /// The replica crashes and restarts, as in [`Action::Crash`](crate::Action::Crash).
     Crash {
         /// How many unsynced records survive.
         keep: u8,
         /// What becomes of the applied store.
         store: StoreAfterCrash,
     },
-    /// It loses synced records.
+    /// The replica loses synced records.
     Loss {
         /// What is lost.
         loss: Loss,
-        /// The id of the rebuilt replica, if it is rebuilt.
+        /// The rebuild id, in case the replica is rebuilt.
         rebuild_id: u64,
     },
-    /// Its clock advances.
+    /// The replica's clock advances by one.
     Tick,
 }
 
@@ -66,12 +67,15 @@ impl Replica {
     /// A replica with an empty disk, before the inputs of its first start. Synced records may be damaged only if the disk is
     /// `corruptible`.
     pub(crate) fn new(config: Config, corruptible: bool, starts: Starts) -> Replica {
-        let (log, store) = (MemLog::default(), MemStore::default());
+        let log = MemLog::default();
+        let store = MemStore::default();
         let mut effects = Vec::new();
         let mut node = recover(config, [], log, store, &mut effects).expect("an empty disk can be recovered");
         for from in config.peers {
-            // Nobody has promised anything yet.
-            let (epoch, claim, last) = (Epoch::ZERO, PeerClaim::default(), EntryId::ZERO);
+            // Complete the rollback check: no replica has voted or acknowledged anything yet.
+            let epoch = Epoch::ZERO;
+            let claim = PeerClaim::default();
+            let last = EntryId::ZERO;
             let message = Message::Promised { epoch, claim, last };
             let answer = Input::Receive { from, message };
             step(&Correct, &mut node, answer, &mut effects);
@@ -95,7 +99,7 @@ impl Replica {
         .with_digests()
     }
 
-    /// The same replica after the inputs of its first start, and with their record synced.
+    /// Gives the replica the inputs of its first start, and syncs the resulting records.
     pub(crate) fn started(self) -> Replica {
         let inputs = self.first_inputs(&self.node).into_iter().map(Input::Start);
         let take = |replica: Replica, input| replica.after(&Correct, &Event::Input(input)).0;
@@ -109,7 +113,7 @@ impl Replica {
         &self.node
     }
 
-    /// Its disk.
+    /// The replica's disk.
     pub fn disk(&self) -> &Disk {
         &self.disk
     }
@@ -129,13 +133,13 @@ impl Replica {
         self.clock_ms
     }
 
-    /// Whether it has refused a peer's message or its own disk, or an assertion has failed. All peers are
-    /// well-behaved, so each of these is a finding.
+    /// Whether the replica has refused a peer's message or its own disk, or has failed an assertion. All
+    /// peers follow the protocol, so each of these shows a bug.
     pub fn refused(&self) -> bool {
         self.refusal.is_some()
     }
 
-    /// The same in words that follow its name.
+    /// The reason for [`Replica::refused`], as a phrase that follows the replica's name.
     pub(crate) fn refusal(&self) -> Option<&str> {
         self.refusal.as_deref()
     }
@@ -150,12 +154,13 @@ impl Replica {
         self.refusal().is_some_and(|why| why.starts_with(PANICS))
     }
 
-    /// How a step of it has left the proved protocol, if one has and its cluster checks that.
+    /// How a step of the replica has departed from the proved protocol. `None` if no step has, or if the
+    /// cluster does not check refinement.
     pub fn departure(&self) -> Option<&str> {
         self.departure.as_deref()
     }
 
-    /// What an observer knows of its earlier starts.
+    /// What an observer knows of the replica's earlier starts.
     pub(crate) fn past(&self) -> &Past {
         &self.past
     }
@@ -166,7 +171,8 @@ impl Replica {
             if !self.past.has_gone_back && self.past.rebuild_ids.last() == Some(&rebuild_id))
     }
 
-    /// The last group that it knows to be committed, or knew before a restart, with the index of its entry.
+    /// The last group that the replica knows to be committed, or knew before a restart, with the index of its
+    /// entry.
     pub(crate) fn has_committed(&self) -> Option<(Index, Members)> {
         let known = self.node.committed_group().map(|group| (group.at, group.members));
         known.max(self.past.forgotten)
@@ -183,7 +189,8 @@ impl Replica {
         }
     }
 
-    /// The actions of the proved protocol that its step to `after` is. The proof has no disk that goes back unnoticed.
+    /// Maps the step from this replica to `after` to actions of the proved protocol. Returns `None` for a
+    /// step that the proof does not cover, such as an unnoticed disk rollback.
     pub(crate) fn refines(&self, event: &Event, after: &Replica, effects: &[Effect]) -> refinement::Checked {
         let (input, synced) = match event {
             Event::Input(input @ Input::Synced(count)) => (Some(input), *count as usize),
@@ -205,10 +212,11 @@ impl Replica {
         self.with_digests()
     }
 
-    /// The replica after `event`, and its effects. Records have gone to the disk and timers are armed; the
-    /// caller sends messages and replies.
+    /// The replica after `event`, and the effects of that step. The records are already appended to the disk,
+    /// and the timers are armed. The caller sends the messages and replies.
     pub(crate) fn after(&self, rules: &DynRules, event: &Event) -> (Replica, Vec<Effect>) {
-        let (mut next, mut effects) = (self.clone(), Vec::new());
+        let mut next = self.clone();
+        let mut effects = Vec::new();
         match event {
             Event::Input(input) => next.handle(rules, input, &mut effects),
             Event::Crash { keep, store } => next.crash(rules, *keep, *store, &mut effects),
@@ -252,13 +260,14 @@ impl Replica {
             Input::Compact { .. } => self.flushed = self.node.store().clone(),
             _ => {}
         }
-        // A failed assertion of the protocol is a finding like any other: it gets a path, not a backtrace.
+        // Catch a failed assertion of the protocol, so that it is reported like any violation: with a path,
+        // not a backtrace.
         let before = self.node.clone();
         if let Err(why) = catch_panic(|| rules.step(&mut self.node, input.clone(), effects)) {
             self.node = before;
             self.refuse(format!("{PANICS}: {why}"));
         } else if let Membership::Learner { rebuild_id } = self.node.membership() {
-            // The id itself does not show it, if it is the last one again.
+            // Detect a new rebuild by its effects too, because it may wrongly reuse the last rebuild id.
             let empties = |effect: &Effect| {
                 matches!(effect, Effect::Persist(Record { base: Some(Base::Installed(snapshot)), .. })
                     if snapshot.last() == EntryId::ZERO)
@@ -273,7 +282,7 @@ impl Replica {
         }
     }
 
-    /// The first reason stays: a later failure may only follow from it.
+    /// Records a refusal. Only the first reason is kept, because a later failure may just be its consequence.
     fn refuse(&mut self, why: String) {
         self.refusal.get_or_insert_with(|| why.into());
     }
@@ -291,7 +300,7 @@ impl Replica {
         self.restart(rules, found, store, effects);
     }
 
-    /// It starts with what it finds, and connects to its peers.
+    /// Restarts the replica from what recovery has `found`, and connects it to its peers.
     fn restart(
         &mut self,
         rules: &DynRules,
@@ -303,7 +312,7 @@ impl Replica {
         self.past.forgotten = self.has_committed();
         match found.finish(*self.node.config(), store, effects) {
             Ok(node) => self.node = node,
-            // It would stay down. The finding is reported, so its old state is as good as any.
+            // A real node would stay down. The refusal is reported as a violation, so the old state can stay.
             Err(why) => self.refuse(format!("{CANNOT_RESTART}: {why}")),
         }
         for input in self.first_inputs(&self.node) {
@@ -315,7 +324,8 @@ impl Replica {
         }
     }
 
-    /// It loses what it had synced. If that is not just the latest records, it is rebuilt.
+    /// Loses synced records, and restarts the replica. Unless the loss is a `Loss::Latest`, the replica is
+    /// rebuilt.
     fn lose(&mut self, rules: &DynRules, loss: Loss, rebuild_id: u64, effects: &mut Vec<Effect>) {
         let config = *self.node.config();
         let cut = match loss {
@@ -328,7 +338,7 @@ impl Replica {
             Loss::Record => self.recover_without_snapshot_data(rules),
             Loss::Disk => None,
         };
-        // The next directory has another id.
+        // A new directory has a new id, which the bootstrap record does not list.
         self.past.is_bootstrap_member &= cut.is_some() && loss != Loss::ALL_RECORDS;
         let mut found = cut.unwrap_or_else(|| {
             self.disk = Disk::new(config.limits.quarantine, self.disk.is_corruptible());
@@ -337,7 +347,7 @@ impl Replica {
             self.disk.crash(1)
         });
         rules.edit_recovery(&mut found);
-        // The store goes back as far as the log lets it.
+        // Roll the store back as far as the log allows.
         if found.agrees_with(EntryId::ZERO).is_ok() {
             self.flushed = MemStore::default();
         }
@@ -379,7 +389,7 @@ impl Replica {
         ));
         let mut names = self.node.without_data();
         if self.past.starts.has_moves {
-            // Entries name replicas, so a scope with moves renames nothing.
+            // With moves, log entries contain replica ids, so the replicas cannot be renamed.
             let whole = (&names, self.disk.digest_renamed(|id| id), without_names);
             self.digests = [digest(&whole), digest(&(true, whole))];
             return self;
@@ -393,12 +403,12 @@ impl Replica {
         self
     }
 
-    /// They identify its state: see [`Replica::with_digests`].
+    /// The two digests that identify the replica's state: see [`Replica::with_digests`].
     pub(crate) fn digests(&self) -> [u64; 2] {
         self.digests
     }
 
-    /// The same for every renaming.
+    /// A digest of the replica that is the same under every renaming.
     pub(crate) fn signature(&self) -> u64 {
         self.digests[0].wrapping_add(self.digests[1])
     }

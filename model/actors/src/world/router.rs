@@ -1,9 +1,11 @@
 //! The router between the client and the replicas.
 //!
 //! A leader publishes its election when it begins to serve. The router may hear a published result at any
-//! time, in any order, repeatedly or never: that is every delay, loss and repetition at once, so results need
-//! no network of their own. It sends a write to the replica that it believes to lead, or to any replica if it
-//! knows of no leader, and sends it again if that replica refuses. It sends a read to any replica. The
+//! time, in any order, repeatedly or never. That covers every delay, loss and repetition, so results need no
+//! network of their own.
+//!
+//! The router sends a write to the replica that it believes to lead, or to any replica if it knows of no
+//! leader. If that replica refuses, the write is sent again. The router sends a read to any replica. The
 //! session token stays with the client and travels with each read.
 
 use crate::world::digest::digest;
@@ -13,7 +15,7 @@ use katakv_core::{Directory, Elected, NodeId, Refusal, Reply};
 /// The router's state.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Router {
-    /// What it knows of elections.
+    /// What the router knows of elections and of the current leader.
     pub directory: Directory,
 }
 
@@ -30,7 +32,7 @@ impl Router {
             Reply::Refused(Refusal::TransferringLeadership { to }) => Some(*to),
             Reply::Written { .. } => Some(from),
             Reply::Unknown { .. } | Reply::ClientExpired => None,
-            // The others say nothing about the leader.
+            // Other replies say nothing about the leader.
             _ => self.directory.leader(),
         };
         rules.correct(&mut self.directory, leader);

@@ -9,17 +9,17 @@ use katakv_core::{AckLevel, Limits, NodeId};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value};
 
-/// The bounds of one search. Within them a search leaves out only what the reductions argue away
-/// (`specs/model.md`).
+/// The bounds of one search. Within them, a search skips only the states that a reduction shows to be
+/// redundant (`specs/model.md`).
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Scope {
-    /// Its name on the command line.
+    /// The scope's name on the command line.
     #[serde(skip)]
     pub name: &'static str,
-    /// What it bounds, and why that is enough for its purpose.
+    /// What the scope bounds, and why that is enough for its purpose.
     #[serde(skip)]
     pub description: &'static str,
-    /// Its set, by how long a search takes.
+    /// The set that the scope belongs to, which depends on how long its search takes.
     #[serde(skip, default = "quick")]
     pub set: ScopeSet,
     /// How messages travel.
@@ -29,21 +29,23 @@ pub struct Scope {
     /// The bounds of the protocol itself.
     #[serde(flatten)]
     pub limits: Limits,
-    /// Where it begins.
+    /// The initial state.
     pub start: Start,
-    /// No timeout or transfer begins an election beyond this epoch. A leader that a move removes hands over all the same.
+    /// The last epoch for which a timeout or a transfer may begin an election. A leader that a move removes
+    /// hands over even beyond it.
     pub epochs: u64,
-    /// Writes that are no transactions. A client actor that writes begins after them.
+    /// The budget of writes, not counting transactions. A client actor that writes begins after them.
     pub writes: u8,
     /// Whether every other write is a delete.
     pub deletes: bool,
     /// Whether every write adds to a key: an increment, or an extension.
     pub increments: bool,
-    /// Whether every idempotent write also adds to a counter. So it is applied twice if the counter says so.
+    /// Whether every idempotent write also increments a counter, which shows if a write is applied twice.
     pub counts: bool,
     /// The TTL of every put, in ticks of the replicas' clocks.
     pub ttl: Option<u8>,
-    /// How often a clock advances by one, in all. Each replica has its own, and they need not agree.
+    /// How often a clock may advance by one, summed over all replicas. Each replica has its own clock, and
+    /// the clocks need not agree.
     pub ticks: u8,
     /// How often a leader is given the time while keys are due.
     pub expiries: u8,
@@ -64,48 +66,56 @@ pub struct Scope {
     /// What a crash may do to the applied store.
     #[serde(deserialize_with = "leaked")]
     pub stores: &'static [StoreAfterCrash],
-    /// Whether a restarted replica may go on before all its peers have said what it had promised.
+    /// Whether a restarted replica may end its rollback check before all its peers have answered.
     pub unanswered: bool,
     /// Heartbeat timeouts.
     pub heartbeats: u8,
-    /// Election timeouts, in all, where a replica asks for pre-votes first: it may ask again and again in one
-    /// epoch. Without pre-votes, `epochs` bounds them. With `moves`, also those of replicas that may not campaign.
-    /// It also bounds those of a learner that has campaigned, which gets one even with 0.
+    /// The budget of election timeouts at which a replica asks for pre-votes, summed over all replicas. A
+    /// replica may ask any number of times in one epoch, so `epochs` bounds timeouts only if pre-votes are
+    /// off.
+    ///
+    /// With `moves`, this budget also covers the timeouts of replicas that may not campaign. It also covers
+    /// those of a learner that has campaigned, which gets one timeout even if the budget is 0.
     pub pre_votes: u8,
-    /// Leadership transfers, to either follower by name. A leader that may choose chooses one of them.
+    /// The budget of leadership transfers. Each names one follower as its target. That also covers a leader
+    /// that chooses the target itself.
     pub transfers: u8,
-    /// Whether the leader is sick, and steps down at once in place of each transfer.
+    /// Whether the leader is unhealthy, and steps down at once in place of each transfer.
     pub sick: bool,
     /// Compactions. No other step depends on how much of its log a replica holds, so only scopes about
     /// compaction need them.
     pub compactions: u8,
     /// Whether the search checks recoverability too.
     pub recoverability: bool,
-    /// Whether every replica gets, in every state, what must change nothing.
+    /// Whether every replica also gets, in every state, the inputs that must change nothing.
     pub no_ops: bool,
-    /// How many disks are lost, and in which ways. They, and crashes, keep to the assumptions about faults.
+    /// How many disks may be lost, and in which ways. Losses and crashes stay within the assumptions about
+    /// faults.
     #[serde(deserialize_with = "losses")]
     pub losses: (u8, &'static [Loss]),
-    /// Whether faults may go beyond those assumptions. That shows why they are needed.
+    /// Whether faults may go beyond the assumptions about faults. Such a scope shows why the assumptions are
+    /// needed.
     pub losses_at_once: bool,
-    /// If there are any: the ids of the only replicas that lose a disk, crash, or suspect their first leader.
+    /// The ids of the only replicas that may lose a disk, crash, or suspect their first leader. Empty means
+    /// all replicas.
     #[serde(default, deserialize_with = "leaked")]
     pub unsteady: &'static [u8],
-    /// Moves of a replica to a node that is no member. They need `symmetry=false`.
+    /// The budget of moves, each of a replica to a node that is not a member. Moves need `symmetry=false`.
     pub moves: u8,
-    /// How many nodes there are where replicas move: four to six.
+    /// The number of nodes in a scope with moves: four to six.
     #[serde(default = "base_nodes")]
     pub nodes: u8,
-    /// How many of the moves are over when the scope begins: from n2 to n4, from n1 to n5, and from n0 to n6. Those who have
-    /// left know it. What these moves have spent of the budgets is spent.
+    /// How many moves are already finished in the initial state, in this order: n2 to n4, n1 to n5, n0 to n6.
+    /// The removed replicas know of their removal. These moves count against the budgets.
     #[serde(default)]
     pub moved: u8,
-    /// The ids of the replicas that may leave.
+    /// The ids of the replicas that a move may remove.
     #[serde(deserialize_with = "leaked")]
     pub leaving: &'static [u8],
     /// How often a move is undone.
     pub undos: u8,
-    /// How far the first move is when the scope begins, if it has begun. What it has spent of the budgets is spent.
+    /// The stage of the first move in the initial state, if that move has begun. Its steps count against the
+    /// budgets.
     pub stage: Option<Stage>,
     /// Retries of idempotent writes.
     pub retries: u8,
@@ -113,27 +123,29 @@ pub struct Scope {
     pub registrations: u8,
     /// The client actor's script, if there is one.
     pub client: Option<Script>,
-    /// How often the client sends its token to a second one, which only reads. With 0 there is none.
+    /// How often the client sends its token to a second client, which only reads. With 0 there is no second
+    /// client.
     #[serde(default)]
     pub handovers: u8,
     /// Whether the two clients take turns: two writes in two epochs, a read in the third, and then the handover.
     #[serde(default)]
     pub takes_turns: bool,
-    /// Whether the cluster has a node of an older release, so that no bootstrap names its members.
+    /// Whether the cluster has a node of an older release, so that no bootstrap record lists its members.
     #[serde(default)]
     pub older_cluster: bool,
-    /// Whether a person plays in it. Then it may have more writes, and its session reads may carry any position.
+    /// Whether the scope is for interactive use. Such a scope may have more writes, and its session reads may
+    /// carry any position.
     #[serde(default)]
     pub sandbox: bool,
-    /// If there is a router: how often it forgets everything.
+    /// How often the router may forget everything. `None` if there is no router.
     pub router: Option<u8>,
     /// Whether a state and its renamings count as one.
     pub symmetry: bool,
-    /// Whether messages are dropped that can have no effect any more.
+    /// Whether a search drops the messages that can no longer have an effect.
     pub drop_dead_messages: bool,
     /// Whether deliveries without effect are left out, on networks where that makes no difference.
     pub skip_no_op_deliveries: bool,
-    /// The witnesses that it must show.
+    /// The witnesses that a search of the scope must find.
     #[serde(skip)]
     pub shows: &'static [&'static str],
     /// When the search gives up.
@@ -153,7 +165,8 @@ fn base_stop() -> Stop {
     Scope::BASE.stop
 }
 
-/// A scope is `Copy`, and its few lists stay until the process ends.
+/// Deserializes a list and leaks it, so that `Scope` can be `Copy`. A scope's few lists stay until the
+/// process ends.
 pub(super) fn leaked<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
     from: D,
 ) -> Result<&'static [T], D::Error> {
@@ -168,10 +181,11 @@ fn losses<'de, D: Deserializer<'de>>(from: D) -> Result<(u8, &'static [Loss]), D
 /// When records become durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Disks {
-    /// By a step of their own, oldest first. A crash keeps any prefix of the others.
+    /// Each record is synced in a separate step, oldest first. A crash keeps any prefix of the unsynced
+    /// records.
     Deferred,
-    /// In the step that appends them. This hides every mistake about durability, so it is for scopes about
-    /// other things.
+    /// Records are synced in the step that appends them. This hides every durability bug, so it suits only
+    /// scopes about other things.
     Immediate,
 }
 
@@ -182,29 +196,29 @@ pub enum Start {
     Fresh,
     /// Replica 0 was elected in epoch 1 and serves, and no message is in flight. Real steps lead there.
     Leading,
-    /// The same, and a client has registered. All writes are idempotent writes of this client.
+    /// As `Leading`, and a client has registered. All writes are idempotent writes of this client.
     Registered,
 }
 
-/// How far a move is. The first of `leaving` leaves, and replica 0 leads.
+/// How far a move has progressed. The move removes the first replica in `leaving`, and replica 0 leads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Stage {
     /// The joining replica has caught up, and the leader has just appended the entry of the joint group.
     Joint,
-    /// The leader has just appended the last entry.
+    /// The leader has just appended the move's last entry, which has only the new group.
     Last,
-    /// That is committed. The replica that has left does not know it.
+    /// The move's last entry is committed. The removed replica does not know that yet.
     Finished,
 }
 
 /// What ends a search early. Random walks end only this way.
 #[derive(Clone, Copy, Debug)]
 pub struct Stop {
-    /// Unique states.
+    /// The maximum number of unique states.
     pub states_max: usize,
-    /// Seconds.
+    /// The maximum duration, in seconds.
     pub seconds_max: u64,
-    /// Resident memory of the process, in MiB.
+    /// The maximum resident memory of the process, in MiB.
     pub memory_mib_max: u64,
 }
 
@@ -292,7 +306,7 @@ impl Scope {
         }
     }
 
-    /// The nodes that are no members at first, from [`JOINING`] on.
+    /// The nodes that are not members at first, from [`JOINING`] on.
     pub fn joining_nodes(&self) -> impl Iterator<Item = NodeId> + use<> {
         let count = if self.moves > 0 { self.nodes - 3 } else { 0 };
         (JOINING.0..JOINING.0 + count).map(NodeId)
@@ -320,7 +334,7 @@ impl Scope {
     }
 
     /// The numbers of the plain writes that may follow those of the client actor. Only a sandbox has any, so
-    /// that its player can put after a path on which the actor has written.
+    /// that its user can still write after a path on which the actor has written.
     pub(crate) fn late_writes(&self) -> std::ops::Range<usize> {
         let first = self.all_writes();
         if self.has_writing_client() && self.sandbox {
@@ -337,15 +351,17 @@ impl Scope {
         if self.sandbox && are_plain { 200 } else { 8 }
     }
 
-    /// The bounds: every field that differs from [`Scope::BASE`].
+    /// The bounds as text: every field that differs from [`Scope::BASE`].
     pub fn bounds(&self) -> String {
-        let (base, changed) = (Scope::BASE.fields(), self.fields().into_iter());
+        let base = Scope::BASE.fields();
+        let changed = self.fields().into_iter();
         let changed = changed.filter(|(name, value)| base.get(name) != Some(value));
         let bounds: Vec<String> = changed.map(|(name, value)| format!("{name}: {value}")).collect();
         bounds.join("; ").replace('"', "").replace(',', ", ")
     }
 
-    /// The same without symmetry reduction: for replaying on real nodes, and for checking the reduction.
+    /// This scope without the symmetry reduction: for replaying on real nodes, and for checking the
+    /// reduction.
     pub fn without_symmetry(self) -> Scope {
         Scope {
             symmetry: false,
@@ -353,7 +369,7 @@ impl Scope {
         }
     }
 
-    /// The same with every message kept, for checking the reduction.
+    /// This scope with every message kept in flight, for checking the reduction that drops dead messages.
     pub fn with_dead_messages(self) -> Scope {
         Scope {
             drop_dead_messages: false,
@@ -361,7 +377,7 @@ impl Scope {
         }
     }
 
-    /// The same with deliveries that change nothing, for checking the reduction.
+    /// This scope with the deliveries that change nothing, for checking the reduction that skips them.
     pub fn with_no_op_deliveries(self) -> Scope {
         Scope {
             skip_no_op_deliveries: false,

@@ -1,4 +1,4 @@
-//! Which bounds go together.
+//! Checks which bounds of a scope may be combined.
 
 use super::scope::{Scope, Stage, Start};
 use crate::world::losses::Loss;
@@ -20,7 +20,8 @@ impl Scope {
         switches(self.limits) == switches(Limits::of_server())
     }
 
-    /// Whether disks go back or are replaced unnoticed, and replicas do not ask what they had promised. No server runs like that.
+    /// Whether disks may go back or be replaced unnoticed while the rollback check is off. No server runs
+    /// like that.
     pub fn trusts_old_disks(&self) -> bool {
         let goes_back = self.losses.1.iter().any(|loss| matches!(loss, Loss::Latest(_)));
         self.losses.0 > 0 && goes_back && self.limits.recall_attempts == 0
@@ -28,7 +29,8 @@ impl Scope {
 
     /// Why the model cannot have these bounds, if it cannot.
     pub(crate) fn contradiction(&self) -> Option<&'static str> {
-        let (limits, is_registered) = (self.limits, self.start == Start::Registered);
+        let limits = self.limits;
+        let is_registered = self.start == Start::Registered;
         let script = self
             .client
             .map_or((0, 0), |script| (script.writes.len(), script.reads));

@@ -11,8 +11,8 @@ pub enum ScopeSet {
     Standard,
     /// Searched exhaustively too: each within ten minutes and 12 GB on two cores.
     Full,
-    /// Too large for that. Seeded random walks go through them, and nothing is claimed about states they have
-    /// not seen.
+    /// Too large for an exhaustive search. These scopes get seeded random walks, which say nothing about the
+    /// states that they do not visit.
     Deep,
 }
 
@@ -25,7 +25,7 @@ impl ScopeSet {
         ScopeSet::Deep,
     ];
 
-    /// Its name on the command line.
+    /// The set's name on the command line.
     pub fn name(self) -> &'static str {
         match self {
             ScopeSet::Quick => "quick",
@@ -35,7 +35,7 @@ impl ScopeSet {
         }
     }
 
-    /// What is done with its scopes.
+    /// How the set's scopes are searched.
     pub fn description(self) -> &'static str {
         match self {
             ScopeSet::Quick => "searched exhaustively, all of them within a minute on two cores",

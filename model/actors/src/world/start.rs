@@ -1,5 +1,6 @@
-//! What a replica is told when it starts. The core's [`Startup`] decides that, as it does in the server. The model only supplies
-//! what a node knows, and a number that no replica has used where a node draws a random one.
+//! The inputs that a replica gets when it starts. The core's [`Startup`] chooses them, as it does in the
+//! server. The model only supplies what a node knows. Where a node would draw a random number, the model
+//! supplies one that no replica has used.
 
 use crate::world::mutation::MemNode;
 use crate::world::nodes::MEMBERS;
@@ -15,7 +16,8 @@ pub fn first_start_id(node: NodeId) -> u64 {
 /// How the replicas of a cluster start.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Starts {
-    /// Whether the scope has moves. Without them no id depends on the name of a replica, so replicas can change places.
+    /// Whether the scope has moves. Without moves, no start id depends on a replica's id, so the replicas are
+    /// interchangeable.
     pub(crate) has_moves: bool,
     /// Whether an older release has bootstrapped the cluster, and the upgrade is not finished.
     is_older_cluster: bool,
@@ -23,7 +25,8 @@ pub(crate) struct Starts {
     former: Option<FormerStarts>,
 }
 
-/// Up to 0.4.0 the model told a replica only what its scope needed. Stored traces depend on that.
+/// How replicas start in the models up to 0.4.0, which told a replica only what its scope needed. Stored
+/// traces depend on that.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct FormerStarts {
     names_votes: bool,
@@ -31,7 +34,7 @@ struct FormerStarts {
 }
 
 impl Starts {
-    /// As in a server.
+    /// The replicas of `scope` start as they do in a server.
     pub(crate) fn of(scope: &Scope) -> Starts {
         Starts {
             has_moves: scope.moves > 0,
@@ -40,7 +43,7 @@ impl Starts {
         }
     }
 
-    /// As in the model of 0.4.0. Without `knows_bootstrap`, as in that of 0.3.0.
+    /// The replicas start as in the model of 0.4.0, or as in that of 0.3.0 if `knows_bootstrap` is false.
     pub(crate) fn former(scope: &Scope, knows_bootstrap: bool) -> Starts {
         let has_losses = scope.losses.0 > 0;
         let former = FormerStarts {
@@ -53,7 +56,7 @@ impl Starts {
         }
     }
 
-    /// Whether a committed bootstrap names the first directories.
+    /// Whether a committed bootstrap record lists the replicas' first directories.
     pub(crate) fn knows_bootstrap(self) -> bool {
         self.former
             .map_or(!self.is_older_cluster, |former| former.knows_bootstrap)
@@ -61,9 +64,10 @@ impl Starts {
 }
 
 impl Replica {
-    /// What its node knows at its latest start.
+    /// What the replica's node knows at its latest start.
     fn startup(&self) -> Startup {
-        let (past, id) = (self.past(), self.node().id());
+        let past = self.past();
+        let id = self.node().id();
         let first_id = if past.starts.has_moves {
             first_start_id(id)
         } else {
@@ -74,7 +78,8 @@ impl Replica {
             is_added: !MEMBERS.contains(&id) && past.rebuild_ids.is_empty(),
             names_votes: !past.starts.is_older_cluster,
             first_epoch: Epoch::ZERO,
-            // Any other directory starts with the least that a node knows. `learns_bootstrap` may add more.
+            // In any other directory, the node starts with the least that it can know. `learns_bootstrap` may
+            // add more.
             joined: if past.is_bootstrap_member {
                 Joined::AsBootstrapMember
             } else {
@@ -84,7 +89,8 @@ impl Replica {
         }
     }
 
-    /// The inputs of its latest start, for `started`, which has just recovered in its place.
+    /// The inputs of the replica's latest start. `started` is the node that has just recovered, and will get
+    /// them.
     pub fn first_inputs(&self, started: &MemNode) -> Vec<StartFact> {
         match self.past().starts.former {
             None => self.startup().inputs(started).collect(),
@@ -92,8 +98,9 @@ impl Replica {
         }
     }
 
-    /// What a replica with an empty disk is told if the bootstrap does not name its directory. If an older
-    /// program has bootstrapped the cluster, the replica is told nothing, so a search takes both ways.
+    /// The inputs that tell a replica with an empty disk that the bootstrap record does not list its
+    /// directory. If an older release has bootstrapped the cluster, the replica never gets them, so a search
+    /// tries both cases.
     pub(crate) fn learns_bootstrap(&self) -> impl Iterator<Item = StartFact> {
         let startup = Startup {
             joined: Joined::Later,
@@ -109,7 +116,8 @@ impl Replica {
     pub(crate) fn learns_of_change(&self) -> impl Iterator<Item = StartFact> {
         let startup = Startup {
             has_changed: true,
-            // The start has settled that, also in the model of an earlier release.
+            // The start has already decided whether votes name their log, even in the model of an earlier
+            // release.
             names_votes: false,
             ..self.startup()
         };
@@ -117,7 +125,9 @@ impl Replica {
     }
 
     fn former_inputs(&self, former: FormerStarts) -> Vec<StartFact> {
-        let (startup, past, node) = (self.startup(), self.past(), self.node());
+        let startup = self.startup();
+        let past = self.past();
+        let node = self.node();
         let mut inputs = Vec::new();
         let start_id = first_start_id(node.id()) + 100 * past.losses_summed;
         if startup.is_added {

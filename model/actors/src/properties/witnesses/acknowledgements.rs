@@ -117,8 +117,8 @@ fn is_acked(state: &State, level: AckLevel) -> bool {
     state.history.acks.iter().any(|ack| ack.level == level)
 }
 
-/// Whether a replica would answer so if it was asked whether a write has reached `level`, of those
-/// acknowledged at level leader.
+/// Whether some replica, asked if a write has reached `level`, would give a reply that satisfies the
+/// predicate. Only writes that were acknowledged at level `leader` count.
 fn any_status(cluster: &Cluster, state: &State, level: AckLevel, is_it: impl Fn(Reply) -> bool) -> bool {
     let mut acks = leader_acks(state);
     acks.any(|ack| nodes(state).any(|node| is_it(cluster.rules.level_status(node, ack.at, level))))

@@ -84,7 +84,8 @@ pub(super) const WITNESSES: &[Witness] = &[
         "publication is monotonic",
         |step| {
             let latest = |state: &State| state.router()?.directory.elected();
-            let (before, after) = (latest(step.before), latest(&step.transition.state));
+            let before = latest(step.before);
+            let after = latest(&step.transition.state);
             matches!(step.action, Action::NotifyRouter { result }
             if before == after && before.is_some_and(|latest| result.epoch < latest.epoch))
         },
@@ -99,7 +100,8 @@ pub(super) const WITNESSES: &[Witness] = &[
             let asked = step.before.replica(*node).node();
             let sent = |state: &State| state.client().map(Client::sent_writes);
             let is_write = sent(&step.transition.state) > sent(step.before);
-            // The last election result that it knows is an older one. So a reply has named this leader.
+            // The router's last election result is an older one, so it must have learned of this leader from
+            // a reply.
             let elected = router.directory.elected();
             let is_news = elected.is_some_and(|last| last.leader != *node && last.epoch < asked.epoch());
             is_write && is_news && asked.serving() && router.directory.leader() == Some(*node)
@@ -112,18 +114,18 @@ pub(super) const WITNESSES: &[Witness] = &[
     ),
 ];
 
-fn is_client(state: &State, is_so: impl Fn(&Client) -> bool) -> bool {
-    state.client().is_some_and(is_so)
+fn is_client(state: &State, predicate: impl Fn(&Client) -> bool) -> bool {
+    state.client().is_some_and(predicate)
 }
 
-/// Whether `is_so` holds of the client before and after the step.
-fn client_does(step: &Step<'_>, is_so: impl Fn(&Client, &Client) -> bool) -> bool {
+/// Whether `predicate` holds of the client before and after the step.
+fn client_does(step: &Step<'_>, predicate: impl Fn(&Client, &Client) -> bool) -> bool {
     is_client(step.before, |before| {
-        is_client(&step.transition.state, |after| is_so(before, after))
+        is_client(&step.transition.state, |after| predicate(before, after))
     })
 }
 
-/// Whether the step answers such a request with `Busy`, whichever action has brought the request.
+/// Whether the step answers a matching request with `Busy`, whichever action has brought the request.
 fn is_refused_as_busy(step: &Step<'_>, is_it: impl Fn(&RequestBody) -> bool) -> bool {
     let Some(Input::Requests(requests)) = step.transition.input.as_deref() else {
         return false;

@@ -55,7 +55,8 @@ pub(super) const WITNESSES: &[Witness] = &[
         "applied as specified",
         |step| {
             step.replica().is_some_and(|(_, after)| {
-                let (log, store) = (after.node().log(), after.node().store());
+                let log = after.node().log();
+                let store = after.node().store();
                 matches!(
                     step.action,
                     Action::Crash {
@@ -69,7 +70,7 @@ pub(super) const WITNESSES: &[Witness] = &[
     ),
 ];
 
-/// Whether a replica gives such an answer to a session whose token its log has compacted.
+/// Whether a replica gives a matching answer to a session whose token is in the compacted part of its log.
 fn answers_compacted(cluster: &Cluster, state: &State, is_it: impl Fn(SessionRead) -> bool) -> bool {
     nodes(state).any(|node| {
         let compacted = node.log().compacted().index;

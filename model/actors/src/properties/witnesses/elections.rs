@@ -1,4 +1,4 @@
-//! Who leads, who asks before it campaigns, who steps down.
+//! Elections, pre-votes, and leaders that step down.
 
 use super::Witness;
 use crate::cluster::action::Action;
@@ -49,7 +49,7 @@ pub(super) const WITNESSES: &[Witness] = &[
             let mut progress = before.progress.values().zip(after.progress.values());
             matches!(step.delivered(), Some((_, _, Message::Confirmed { .. })))
                 && progress.any(|(before, after)| {
-                    // The entry is there, but not acknowledged.
+                    // An append to this follower is still unacknowledged.
                     !before.in_flight.is_empty() && after.missed_heartbeats < before.missed_heartbeats
                 })
         },

@@ -7,8 +7,10 @@ use katakv_core::{Entry, Index, Log, Payload, Store};
 pub(super) const WITNESSES: &[Witness] = &[
     Witness::in_step("a key expires", "no key expires early", |step| {
         step.replica().is_some_and(|(before, after)| {
-            let (before, after) = (before.node(), after.node());
-            let (from, to) = (before.applied().index, after.applied().index);
+            let before = before.node();
+            let after = after.node();
+            let from = before.applied().index;
+            let to = after.applied().index;
             let applies = expiries(after).any(|entry| entry.id.index > from && entry.id.index <= to);
             applies && after.store().data().len() < before.store().data().len()
         })

@@ -70,7 +70,8 @@ pub(super) const WITNESSES: &[Witness] = &[
         else {
             return false;
         };
-        let (before, after) = (before.node(), after.node());
+        let before = before.node();
+        let after = after.node();
         before.epoch() < *epoch && before.log().last() > *last && after.hard().vote.is_none()
     }),
     Witness::in_step("an append carries two entries", "log matching", |step| {

@@ -68,7 +68,8 @@ pub(super) const WITNESSES: &[Witness] = &[
         |step| {
             step.replica().is_some_and(|(before, after)| {
                 let holds = |log: &MemLog, id: EntryId| log.epoch_at(id.index) == Some(id.epoch);
-                let (before, after) = (before.node().log(), after.node().log());
+                let before = before.node().log();
+                let after = after.node().log();
                 let mut acks = step.before.history.acks.iter();
                 matches!(step.action, Action::Crash { .. })
                     && acks.any(|ack| !holds(before, ack.at) && holds(after, ack.at))

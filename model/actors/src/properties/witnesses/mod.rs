@@ -1,7 +1,8 @@
-//! What must happen somewhere, so that no property holds only because nothing happens.
+//! Witnesses: events that a search must see at least once, so that no property holds only because nothing
+//! happens.
 //!
-//! Each witness belongs to a property, and each scope names the witnesses that it must show. A file holds
-//! those of one part of the protocol.
+//! Each witness belongs to a property, and each scope names the witnesses that it must show. Each file holds
+//! the witnesses of one part of the protocol.
 
 mod acknowledgements;
 mod clients;
@@ -25,15 +26,15 @@ use std::sync::LazyLock;
 
 /// Something that a state or a step can show.
 pub struct Witness {
-    /// Its name.
+    /// The witness's name.
     pub name: &'static str,
-    /// The property that says nothing if this never happens.
+    /// The property that holds vacuously if the witness never occurs.
     pub of: &'static str,
-    /// Recognises the state or step in which it happens.
+    /// Recognises the state or step in which the witness occurs.
     pub seen: Seen,
 }
 
-/// Where it can be seen.
+/// How to recognise a witness: in a state or in a step.
 #[derive(Clone, Copy)]
 pub enum Seen {
     /// In one state.
@@ -94,12 +95,12 @@ pub fn all() -> impl Iterator<Item = &'static Witness> {
     ALL.iter().copied()
 }
 
-/// The bit of a witness.
+/// The index of a witness's bit.
 pub(crate) fn place(name: &str) -> Option<usize> {
     all().position(|witness| witness.name == name)
 }
 
-/// The names behind such bits.
+/// The names of the witnesses whose bits are set.
 pub fn names(bits: u128) -> Vec<&'static str> {
     let is_set = |(place, _): &(usize, &Witness)| bits >> place & 1 == 1;
     all()
@@ -109,7 +110,7 @@ pub fn names(bits: u128) -> Vec<&'static str> {
         .collect()
 }
 
-/// The bits of witnesses.
+/// The bits of the witnesses with these names.
 pub fn bits<'a>(names: impl Iterator<Item = &'a str>) -> u128 {
     names.filter_map(place).fold(0, |bits, place| bits | 1 << place)
 }

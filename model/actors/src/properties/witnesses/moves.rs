@@ -89,7 +89,7 @@ pub(super) const WITNESSES: &[Witness] = &[
     }),
 ];
 
-/// The members by the replica's log, before the step and after it.
+/// The members according to the replica's log, before and after the step.
 fn members(step: &Step<'_>) -> Option<(Members, Members)> {
     let (before, after) = step.replica()?;
     Some((before.node().members(), after.node().members()))

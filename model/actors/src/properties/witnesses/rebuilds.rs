@@ -2,7 +2,7 @@
 
 use super::{Step, Witness};
 use crate::cluster::action::Action;
-use crate::properties::learner_is_promoted::passed_over;
+use crate::properties::learner_is_promoted::learner_past_promotion;
 use crate::properties::queries::{leaders, nodes};
 use crate::world::losses::Loss;
 use katakv_core::{Index, Log, Membership, Message};
@@ -85,7 +85,7 @@ pub(super) const WITNESSES: &[Witness] = &[
     Witness::in_step(
         "a learner passes its promotion entry",
         "a learner is promoted",
-        |step| passed_over(step.before, step.action).is_some(),
+        |step| learner_past_promotion(step.before, step.action).is_some(),
     ),
     Witness::in_step("a rebuilt replica votes", "a learner never votes", |step| {
         matches!(step.memberships(), Some((_, Membership::Rebuilt { .. })))

@@ -35,7 +35,8 @@ pub(super) const WITNESSES: &[Witness] = &[
         "no absence hides a value",
         |cluster, state| {
             nodes(state).any(|node| {
-                let (key, since) = (cluster.key(), node.applied());
+                let key = cluster.key();
+                let since = node.applied();
                 since != EntryId::ZERO
                     && node.store().version(key).is_none()
                     && !node.confirms(&[(key.clone(), Absence { since })].into())

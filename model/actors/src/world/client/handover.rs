@@ -17,7 +17,7 @@ pub(super) struct Merging {
 }
 
 impl Client {
-    /// Whether a merge waits for a replica.
+    /// Whether a merge of tokens is waiting for a replica's reply.
     pub fn is_merging(&self) -> bool {
         self.merging.is_some()
     }
@@ -81,7 +81,7 @@ impl Client {
                 self.dropped.push(at);
             }
         }
-        self.keep_doubt(rules, merged);
+        self.store_token(rules, merged);
         self.observe_write(merging.received, merging.has_value);
         for range in &reported {
             self.told.excuse(range);

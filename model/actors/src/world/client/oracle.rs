@@ -28,8 +28,8 @@ impl Told {
 }
 
 impl Client {
-    /// Whether a read under the position `at` alone must return the key's value. Of two positions, only the one
-    /// in the epoch of the key's write says so.
+    /// Whether a read whose token is just the position `at` must return the key's value. If the client's
+    /// token has two positions, this holds only for the one in the epoch of the key's write.
     pub(super) fn expects_value_at(&self, at: EntryId) -> bool {
         let is_whole_token = self.in_doubt.is_none();
         let is_covered = |write: EntryId| is_whole_token || write.epoch == at.epoch;
@@ -66,7 +66,7 @@ impl Client {
             Op::Put { value: written, .. } | Op::PutWithTtl { value: written, .. } => {
                 value.as_ref() == Some(written)
             }
-            // A network that repeats an increment makes another sum.
+            // The sum may differ if the network has repeated an increment, so any value counts.
             _ => value.is_some(),
         };
         let is_older = *at < self.newest_told();
