@@ -1,4 +1,4 @@
-//! The replicas of one node on their disk: [`driver`] opens a data directory, runs the protocol on it, and returns what to do.
-//! Nothing here has a socket, or a clock that decides anything.
+//! Runs the replicas of one node on its disk. The [`driver`] opens a data directory, runs the protocol on it,
+//! and returns what its caller must do. This crate has no sockets, and no decision in it depends on a clock.
 
 pub mod driver;

@@ -1,4 +1,4 @@
-//! The file `founding` in a data directory: what the node knows about the beginning of its cluster.
+//! The file `founding` in a data directory: what the node knows about its cluster's bootstrap.
 
 use super::{Driver, OpenError};
 use katakv_codec as codec;
@@ -14,7 +14,8 @@ pub(super) const FILE: &str = "founding";
 const COMMENT: &str =
     "# This file tells this node's cluster from another one with the same id. Do not edit or replace it.\n";
 
-/// The origin of the node that `driver` has opened in `dir`. It is on the disk when this returns.
+/// Returns the bootstrap state (the `Origin`) of the node that `driver` has opened in `dir`. That state is
+/// durable when this function returns.
 pub(super) fn open(dir: &Path, driver: &Driver) -> Result<Origin, OpenError> {
     let stored = read(dir)?;
     let replicas = || driver.partitions().map(|partition| driver.node(partition));
@@ -32,7 +33,8 @@ pub(super) fn open(dir: &Path, driver: &Driver) -> Result<Origin, OpenError> {
     Ok(origin)
 }
 
-/// The origin of a directory that a command makes: see [`Pending::new`] and [`directory_id`].
+/// Returns the bootstrap state for a new directory from `init`, `rebuild` or `restore`. [`Pending::new`] and
+/// [`directory_id`] explain the arguments.
 pub fn new_origin(basis: u32, is_rebuilt: bool, skips_epochs: bool) -> Origin {
     Origin::Pending(Pending::new(
         directory_id(katakv_platform::rng().random(), skips_epochs),
@@ -41,14 +43,15 @@ pub fn new_origin(basis: u32, is_rebuilt: bool, skips_epochs: bool) -> Origin {
     ))
 }
 
-/// Until a directory takes part in a bootstrap, its file has the form of version 14.
+/// Returns `origin` in the form in which the file stores it. Until the directory takes part in a bootstrap,
+/// that is the form of wire version 14.
 fn as_stored(origin: &Origin) -> Origin {
     let is_bound = matches!(origin, Origin::Pending(pending) if pending.is_bound());
     let former = origin.in_version_14().filter(|_| !is_bound);
     former.unwrap_or_else(|| origin.clone())
 }
 
-/// What the file in `dir` says, if there is one.
+/// Reads the bootstrap state from the file in `dir`. Returns `None` if there is no such file.
 pub fn read(dir: &Path) -> Result<Option<Origin>, OpenError> {
     let file = dir.join(FILE);
     match small_file::read(&file).map(|text| parse(&text)) {
@@ -61,7 +64,8 @@ pub fn read(dir: &Path) -> Result<Option<Origin>, OpenError> {
     }
 }
 
-/// The last line has the origin and its checksum. A wrong bit would make the node a stranger in its own cluster.
+/// Parses the file's last line, which holds the origin and its checksum. Without the checksum, one flipped
+/// bit could make the node look like a member of another cluster.
 fn parse(text: &str) -> Option<Origin> {
     let bytes = hex::decode(text.lines().last()?).ok()?;
     let (encoded, checksum) = bytes.split_last_chunk()?;

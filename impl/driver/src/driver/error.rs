@@ -44,7 +44,7 @@ pub enum OpenError {
         if source.kind() == io::ErrorKind::Unsupported { "" } else { ". Check its parent directory" }
     )]
     Directory { dir: PathBuf, source: io::Error },
-    /// A directory that should be checked does not exist. Name the data directory of a node.
+    /// The directory to check does not exist. Name the data directory of a node.
     #[error(
         "{} does not exist, or this user may not read it. Is this the data directory of a node that has run?",
         dir.display()
@@ -78,7 +78,8 @@ pub enum OpenError {
         file.display()
     )]
     UnreadableSynced { file: PathBuf, source: io::Error },
-    /// The directory is a copy, or was set aside. It lacks what the node has promised since.
+    /// The directory is a copy, or a rebuild has set it aside. It lacks the votes and acknowledgements that
+    /// the node has given since.
     #[error(
         "{} is a copy of the directory where this node has run, or a rebuild has set it aside. It lacks every vote \
          and acknowledgement that the node has given since. If you have moved the directory, and the node has not \
@@ -86,8 +87,7 @@ pub enum OpenError {
         dir.display()
     )]
     Copy { dir: PathBuf },
-    /// A new node should be initialized in a directory that is not empty. Serve from it, or choose another
-    /// one.
+    /// The directory for a new node is not empty. Serve from it, or choose another one.
     #[error("{} is not empty. Serve from it, or choose another directory", dir.display())]
     AlreadyInitialized { dir: PathBuf },
     /// The log does not open: see the error. [`WalError::Refused`] holds a [`RecordError`].
@@ -158,13 +158,13 @@ impl OpenError {
 /// Why an intact record of the log is not accepted.
 #[derive(Debug, thiserror::Error)]
 pub enum RecordError {
-    /// It belongs to a partition that does not exist.
+    /// The record belongs to a partition that does not exist.
     #[error("there is no such partition")]
     NoSuchPartition,
-    /// It cannot be decoded.
+    /// The record cannot be decoded.
     #[error("it is not a record of this version: {0}")]
     Decode(#[from] DecodeError),
-    /// It does not follow from the records before it.
+    /// The record contradicts the records before it.
     #[error("it contradicts the records before it: {0}")]
     Recover(#[from] RecoverError),
 }

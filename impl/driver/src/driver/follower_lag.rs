@@ -4,11 +4,11 @@ use super::Replica;
 use katakv_core::{AckLevel, Index, Log};
 use katakv_wire::wire::FollowerLag;
 
-/// From how many entries their average size is estimated. It keeps a status cheap when a follower is far
-/// behind: anybody may ask for one, again and again.
+/// The most entries that are sampled to estimate the average size of an entry. The limit keeps a status
+/// request cheap when a follower is far behind, which matters because any client may send many of them.
 const SAMPLED_ENTRIES_MAX: u64 = 32;
 
-/// How far each follower is behind; none if the replica does not lead.
+/// Returns how far each follower is behind. The result is empty if the replica does not lead.
 pub(super) fn followers(node: &Replica) -> Vec<FollowerLag> {
     node.followers()
         .map(|(follower, progress)| FollowerLag {
@@ -25,12 +25,13 @@ pub(super) fn unreplicated(node: &Replica) -> u64 {
     acknowledged.0.saturating_sub(node.commit().0)
 }
 
-/// About how many bytes the committed entries after `after` take that the log still holds.
+/// Estimates the bytes of the committed entries after `after`. Compacted entries do not count.
 pub fn committed_bytes_after(node: &Replica, after: Index) -> u64 {
     bytes_between(node.log(), after, node.commit())
 }
 
-/// About how many bytes the entries after `after` and up to `last` take that the log still holds.
+/// Estimates the bytes of the entries after `after`, up to and including `last`. Compacted entries do not
+/// count.
 fn bytes_between(log: &impl Log, after: Index, last: Index) -> u64 {
     let first = after.max(log.compacted().index).next().0;
     let entries = last.0.saturating_sub(first - 1);

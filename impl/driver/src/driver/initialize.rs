@@ -3,8 +3,8 @@
 //! An empty directory does not say why it is empty. If a node took a lost disk for a new one, it would vote a
 //! second time in an epoch, and forget writes that it has acknowledged (see `rebuild/` of the core). So a
 //! node serves only from a directory that an operator has initialized once, with [`Driver::init`] or
-//! [`Driver::rebuild`]. It must be whole, and no copy of the directory where the node has run (`origin.rs`). If the
-//! operator takes a lost disk for a new one, the node finds out from its peers.
+//! [`Driver::rebuild`]. The directory must be complete, and must not be a copy of the one where the node has
+//! run (see `origin.rs`). If the operator takes a lost disk for a new one, the node finds out from its peers.
 
 use super::{
     Driver, DriverConfig, OpenError, Output, bootstrap_file, data_dir, layout_file, origin, survey,
@@ -25,14 +25,15 @@ use std::path::{Path, PathBuf};
 pub struct InitOptions {
     /// Whether the node waits for all others, without a timeout.
     pub waits_for_all: bool,
-    /// Whether the cluster begins in a random epoch, so that it issues no version of an earlier one.
+    /// Whether the cluster begins in a random epoch, so that its keys never get a version that an earlier
+    /// cluster has issued.
     pub skips_epochs: bool,
     /// The cluster's layout, for an added node that the configuration file does not list. Such a node needs it to start.
     pub layout: Option<Layout>,
 }
 
 impl Driver {
-    /// Checks that `dir` is the directory of a node, with all its parts, and no copy of it.
+    /// Checks that `dir` is a node's data directory, has all its parts, and is not a copy.
     ///
     /// # Errors
     /// [`OpenError::NotInitialized`], [`OpenError::MissingPart`] or [`OpenError::Copy`].
@@ -40,8 +41,8 @@ impl Driver {
         survey::refusal(dir, survey::of(dir)?.condition())
     }
 
-    /// Makes a directory that was copied here the one where its node runs. Only right if the node has not run
-    /// anywhere since it was copied.
+    /// Accepts the copy in `dir` as the node's own directory. This is safe only if the node has not run
+    /// anywhere since the copy was made.
     ///
     /// # Errors
     /// [`OpenError::NotInitialized`] or [`OpenError::MissingPart`].
@@ -79,12 +80,12 @@ impl Driver {
         Ok((driver, wal, stored_origin))
     }
 
-    /// Makes `dir` the directory of a node that has never run. It bootstraps a cluster only together with all
-    /// its peers, and that cluster begins in epoch 1, as the model does.
+    /// Makes `dir` the directory of a node that has never run. The node bootstraps a cluster only together
+    /// with all its peers, and that cluster begins in epoch 1, as in the model.
     ///
     /// # Errors
-    /// [`OpenError::AlreadyInitialized`], if it is not empty. Then nothing is changed. What an earlier attempt has left
-    /// does not count.
+    /// [`OpenError::AlreadyInitialized`] if `dir` is not empty. Nothing is changed then. The leftovers of an
+    /// interrupted attempt do not count as content.
     pub fn init(dir: &Path, config: DriverConfig) -> Result<(), OpenError> {
         let options = InitOptions {
             waits_for_all: true,
@@ -112,7 +113,7 @@ impl Driver {
         if !data_dir::is_unused(dir)? {
             return Err(OpenError::AlreadyInitialized { dir: dir.to_owned() });
         }
-        // A node without a partition was added to a cluster that has begun.
+        // If the placement gives this node no partition, the node was added to a running cluster.
         let is_added = config.partitions().next().is_none();
         let origin = bootstrap_file::new_origin(config.placement.checksum(), is_added, options.skips_epochs);
         data_dir::make(dir, &origin, || {
@@ -124,11 +125,13 @@ impl Driver {
         })
     }
 
-    /// Makes `dir` the directory of a node that has lost its data: each of its replicas is a learner of
-    /// `rebuild_id`, a number that no earlier rebuild in the cluster had. The old content is not deleted. It is moved
-    /// beside `dir`, or below it if `dir` is a mount point, and that path is returned. It then counts as a copy.
+    /// Makes `dir` the directory of a node that has lost its data. Each of its replicas becomes a learner
+    /// with `rebuild_id`, which must differ from the id of every earlier rebuild in the cluster.
     ///
-    /// If the machine stops during this, no node serves from `dir` until this is called again.
+    /// The old content is not deleted, but moved beside `dir`, or below it if `dir` is a mount point. Returns
+    /// the new path of that content, which from then on counts as a copy.
+    ///
+    /// If the machine stops during this call, no node serves from `dir` until the call is repeated.
     ///
     /// # Errors
     /// [`OpenError`]; [`WalError::InUse`](katakv_storage::wal::WalError::InUse) if the node still runs.

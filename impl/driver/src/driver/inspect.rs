@@ -1,8 +1,8 @@
 //! Checks the disk of a stopped node more thoroughly than a start does.
 //!
-//! A start reads the whole log, but little of the store. This also verifies the checksum of each table, reads
-//! every key, and checks that the entry which wrote the key is in the partition's epoch history. It changes
-//! no file, so the disk may be mounted read-only.
+//! A start reads the whole log, but little of the store. An inspection also verifies the checksum of each
+//! table, reads every key, and checks that the entry which wrote the key is in the partition's epoch history.
+//! It changes no file, so the disk may be mounted read-only.
 
 use super::{OpenError, StoppedNode, scrub, survey};
 use katakv_core::{EntryId, HardState, Index, Log, Partition, RecoverError, Store};
@@ -16,10 +16,11 @@ use std::path::Path;
 pub struct Inspection {
     /// Which node the disk belongs to.
     pub identity: Identity,
-    /// The log. It is intact, except perhaps for a torn tail that the next start cuts.
+    /// The result of reading the log. The log is intact, except perhaps for a torn tail that the next start
+    /// truncates.
     pub wal: RecoveryReport,
-    /// Each partition that the node holds, in order. If nothing was purged, those that it does not hold look
-    /// like new ones, and are here, too.
+    /// Each partition that the node holds, in order. If the log was never purged, the other partitions are
+    /// listed too, because they look like new replicas.
     pub partitions: Vec<PartitionInspection>,
 }
 
@@ -49,12 +50,12 @@ pub struct PartitionInspection {
     pub store: Result<SnapshotCheck, StoreError>,
     /// How many other snapshots the store has, whole or in part. The next start removes them.
     pub unused_snapshots: usize,
-    /// Whether log and store belong together.
+    /// `Ok` if the log and the store agree, and otherwise how they contradict each other.
     pub log_matches_store: Result<(), RecoverError>,
 }
 
 impl PartitionInspection {
-    /// What is wrong with it, as text.
+    /// Describes what is wrong with the partition. Returns `None` if it has no fault.
     pub fn fault(&self) -> Option<String> {
         match (&self.log_matches_store, &self.store) {
             (Err(error), _) => Some(error.to_string()),
@@ -101,7 +102,7 @@ pub fn inspect(dir: &Path) -> Result<Inspection, OpenError> {
         let (hard, log) = recovery.state();
         let is_in_history = |entry: EntryId| {
             let is_known = log.epoch_at(entry.index) == Some(entry.epoch) || log.has_forgotten(entry);
-            // A key that has come from before 0.1.0 is older than the whole history.
+            // A key that was written before release 0.1.0 is older than the whole epoch history.
             let first = log.epoch_at(Index(1)).unwrap_or_default();
             (entry.index <= applied.index && is_known) || (first >= FIRST_EPOCH_MIN && entry.epoch < first)
         };

@@ -1,5 +1,6 @@
-//! The file `layout` in a data directory: what the node knows of its cluster's nodes and placement. A node has it once these have
-//! changed, or if it has joined a running cluster. With it, the node finds its peers without any that the configuration names.
+//! The file `layout` in a data directory: what the node knows of its cluster's nodes and placement. The file
+//! exists once these have changed, or if the node has joined a running cluster. With this file, the node can
+//! find its peers even if none of the nodes in its configuration is left.
 
 use super::OpenError;
 use katakv_policy::node_list::Remarks;
@@ -21,14 +22,15 @@ pub struct Saved {
     pub initialized_under: Placement,
     /// The latest layout of which the node knew.
     pub layout: Layout,
-    /// Those of its list, which the encoding of a layout leaves out.
+    /// The remarks of the layout's node list. They are stored separately because a layout's encoding omits
+    /// them.
     remarks: Option<Remarks<Address>>,
 }
 
 /// Reads the file in `dir`, if there is one.
 ///
 /// # Errors
-/// `MissingPart` if it is damaged.
+/// [`OpenError::MissingPart`] if the file is damaged.
 pub fn read(dir: &Path) -> Result<Option<Saved>, OpenError> {
     let file = dir.join(FILE);
     match small_file::read(&file).map(|text| toml::from_str::<Saved>(&text)) {

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 /// The state of each partition, as recovered from the log records that were replayed so far.
 #[derive(Debug)]
 pub(super) struct LogReplay {
-    /// One for each partition, in order.
+    /// The recovery of each partition, indexed by partition.
     pub(super) recoveries: Vec<Recovery<ReplicaLog>>,
     /// The partitions of which the log has a record.
     pub(super) recorded: BTreeSet<Partition>,
@@ -33,7 +33,7 @@ impl LogReplay {
         }
     }
 
-    /// Takes the next record of the log.
+    /// Replays the next record of the log.
     pub(super) fn replay(&mut self, lsn: Lsn, tag: u8, payload: &[u8]) -> Result<(), RecordError> {
         let is_first = self.recorded.is_empty();
         if is_first && lsn != Lsn(1) {

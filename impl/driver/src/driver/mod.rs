@@ -1,9 +1,9 @@
 //! The driver runs the replicas of one node: it is the only caller of the protocol's `step`. It owns the
 //! replicas, their logs and their stores, takes inputs, and returns what to do.
 //!
-//! It has no sockets, no clock and no thread that decides anything. So its caller decides what happens when:
-//! the partition workers with real time and connections, the conformance suite with a schedule of its own.
-//! Both run the same code, from the bytes of the log to the bytes of the next record.
+//! The driver has no sockets, and no clock or thread that decides anything. So its caller decides what
+//! happens when. The partition workers call it with real time and connections, and the conformance suite with
+//! a schedule of its own. Both run the same code, from the bytes of the log to the bytes of the next record.
 //!
 //! # What the caller has to do
 //! - Execute the [`Output`]s in order. [`Output::Append`] goes to the [`Wal`](katakv_storage::wal::Wal) that
@@ -43,7 +43,8 @@
 //! // campaigns. Its own vote goes to the log, and the vote requests leave once that is synced.
 //! driver.handle(Partition(3), Input::Timeout(Timer::Election), &mut outputs)?;
 //! outputs.clear();
-//! let (from, message) = (NodeId(1), Message::PreVoted { epoch: Epoch::ZERO });
+//! let from = NodeId(1);
+//! let message = Message::PreVoted { epoch: Epoch::ZERO };
 //! driver.handle(Partition(3), Input::Receive { from, message }, &mut outputs)?;
 //! for output in outputs.drain(..) {
 //!     if let Output::Append { partition, record } = output {
@@ -99,7 +100,7 @@ use replicas::Replicas;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// A replica in production.
+/// A replica with the server's log and store, where the model has in-memory ones.
 pub type Replica = Node<ReplicaLog, PartitionStore>;
 
 /// The replicas of one node, or some of them: see [`Driver::split`].
@@ -109,18 +110,19 @@ pub struct Driver {
     nodes: Replicas,
     /// The empty stores of the partitions that have never been on this node.
     unused: BTreeMap<Partition, PartitionStore>,
-    /// How often a replica was added, or has removed its data. A compaction that has begun before knows nothing of that.
+    /// How often a replica was added, or has removed its data. A change of this count invalidates the
+    /// compactions that began before it.
     replicas_changed: u64,
-    /// Of all partitions, shared with the other drivers of the node.
+    /// The stores of all partitions, shared with the node's other drivers.
     stores: Arc<Stores>,
-    /// By partition: the names of snapshots that came in and may be garbage soon.
+    /// For each partition, the names of the received snapshots that may soon have to be discarded.
     received: [Vec<u64>; PARTITIONS as usize],
-    /// Empty between two calls; it keeps its memory.
+    /// A buffer for the effects of a step. It is empty between calls, and is kept to reuse its allocation.
     effects: Vec<Effect>,
 }
 
 impl Driver {
-    /// Gives a replica an input, and appends to `outputs` what to do, in order.
+    /// Gives the replica of `partition` an input. Appends to `outputs` what the caller must do, in order.
     ///
     /// # Errors
     /// [`HandleError`]; `outputs` is unchanged then.
@@ -139,7 +141,8 @@ impl Driver {
         })
     }
 
-    /// As [`Driver::handle`], with another function in place of the protocol. The conformance suite builds a mistake in so.
+    /// Like [`Driver::handle`], but calls `step` in place of the protocol. The conformance suite uses this to
+    /// run a mutant on a real node.
     pub fn handle_by(
         &mut self,
         partition: Partition,
@@ -147,7 +150,7 @@ impl Driver {
         outputs: &mut Vec<Output>,
         step: impl FnOnce(&mut Replica, Input, &mut Vec<Effect>),
     ) -> Result<(), HandleError> {
-        let node = self.nodes.get_mut(partition).expect(OWN);
+        let node = self.nodes.get_mut(partition).expect(HAS_PARTITION);
         if let Input::Receive { from, message } = &input {
             if let Message::Snapshot { snapshot, .. } = message
                 && let SnapshotData::Stored(name) = snapshot.state
@@ -167,19 +170,19 @@ impl Driver {
             self.replicas_changed += 1;
         }
         self.discard_snapshots(partition);
-        // To the protocol a failed read looks like a missing key. So no effect of this step may leave.
+        // The protocol cannot tell a failed read from a missing key, so drop all effects of this step.
         if let Some(failure) = self.stores.failure() {
             self.effects.clear();
             return Err(HandleError::Store(failure));
         }
-        self.put_out(partition, outputs);
+        self.emit_outputs(partition, outputs);
         Ok(())
     }
 
-    /// Whether a replica would accept a peer's message now.
+    /// Checks whether the replica of `partition` would accept a peer's message now.
     ///
     /// # Errors
-    /// [`HandleError`], as [`Driver::handle`] would refuse it.
+    /// The [`HandleError`] with which [`Driver::handle`] would refuse the message.
     pub fn would_accept(
         &self,
         partition: Partition,
@@ -189,11 +192,12 @@ impl Driver {
         validate_message(self.node(partition), from, message)
     }
 
-    /// Discards snapshots that came in and that the replica has refused or replaced. While one waits for the
-    /// disk, it discards none: after a crash the record of any of them may be the last one in the log.
+    /// Discards the received snapshots that the replica has refused or replaced. Discards nothing while a
+    /// snapshot's record waits for its sync, because after a crash the log could end with the record of any
+    /// of these snapshots.
     fn discard_snapshots(&mut self, partition: Partition) {
         let received = &mut self.received[usize::from(partition.0)];
-        let node = self.nodes.get(partition).expect(OWN);
+        let node = self.nodes.get(partition).expect(HAS_PARTITION);
         if received.is_empty() || node.staged().is_some() {
             return;
         }
@@ -204,10 +208,14 @@ impl Driver {
         }
     }
 
-    /// Ends the halt of a replica's store. The replica's next input must be no request, because its client table is
-    /// outdated until a step has applied the entries that wait.
+    /// Resumes a replica's store that has halted after a failed read. The replica's next input must not be a
+    /// client request, because its client table is outdated until a step has applied the waiting entries.
     pub fn resume(&mut self, partition: Partition) {
-        self.nodes.get_mut(partition).expect(OWN).store_mut().resume();
+        self.nodes
+            .get_mut(partition)
+            .expect(HAS_PARTITION)
+            .store_mut()
+            .resume();
     }
 
     /// The stores of all partitions of the node.
@@ -218,48 +226,48 @@ impl Driver {
     /// The replica of `partition`, which this driver must have.
     #[inline]
     pub fn node(&self, partition: Partition) -> &Replica {
-        self.nodes.get(partition).expect(OWN)
+        self.nodes.get(partition).expect(HAS_PARTITION)
     }
 
-    /// Its node.
+    /// The id of the node that this driver belongs to.
     pub fn id(&self) -> NodeId {
         self.config.id
     }
 
-    /// Whether it has a replica of `partition`.
+    /// Whether this driver has a replica of `partition`.
     #[inline]
     pub fn has(&self, partition: Partition) -> bool {
         self.nodes.get(partition).is_some()
     }
 
     /// Turns the effects of the partition's last step into outputs.
-    fn put_out(&mut self, partition: Partition, outputs: &mut Vec<Output>) {
+    fn emit_outputs(&mut self, partition: Partition, outputs: &mut Vec<Output>) {
         let effects = self.effects.drain(..);
         outputs.extend(effects.map(|effect| Output::new(partition, effect, &self.stores)));
     }
 
-    /// Adds a replica of a partition that has never been on this node, if `partition` is one. The replica has no record. Its first
-    /// input must be `StartFact::Join`.
+    /// Adds a replica of `partition`, if that partition has never been on this node. Returns whether a
+    /// replica was added. The new replica has no records, and its first input must be `StartFact::Join`.
     pub fn add(&mut self, partition: Partition, outputs: &mut Vec<Output>) -> bool {
         let config = self.config.replica(partition);
         let new = |store| recover(config, [], ReplicaLog::default(), store, &mut self.effects).ok();
         let Some(node) = self.unused.remove(&partition).and_then(new) else {
             return false;
         };
-        self.put_out(partition, outputs);
+        self.emit_outputs(partition, outputs);
         self.replicas_changed += 1;
         self.nodes.insert(partition, node);
         true
     }
 
-    /// The partitions of its replicas, in order.
+    /// The partitions of this driver's replicas, in order.
     #[inline]
     pub fn partitions(&self) -> impl Iterator<Item = Partition> + use<> {
         self.nodes.partitions()
     }
 
-    /// Splits it into `count` drivers, so that each can run on a thread of its own. `worker` says which of
-    /// them gets a partition. They share the stores.
+    /// Splits this driver into `count` drivers, so that each can run on its own thread. `worker` returns the
+    /// index of the driver that gets a partition. The drivers share the stores.
     pub fn split(self, count: usize, worker: impl Fn(Partition) -> usize) -> Vec<Driver> {
         let part = |_| Driver {
             nodes: Replicas::default(),
@@ -279,12 +287,11 @@ impl Driver {
         drivers
     }
 
-    /// The rolled-back entries of `partition` from `from` on that can never be committed any more.
+    /// Returns a page of the quarantine of `partition`, starting at `from`: rolled-back entries that can
+    /// never be committed.
     pub fn quarantine(&self, partition: Partition, from: EntryId) -> QuarantinePage {
-        let (count_max, bytes_max) = (
-            katakv_wire::wire::limits::QUARANTINE_ENTRIES_MAX,
-            katakv_wire::wire::limits::QUARANTINE_BYTES_MAX,
-        );
+        let count_max = katakv_wire::wire::limits::QUARANTINE_ENTRIES_MAX;
+        let bytes_max = katakv_wire::wire::limits::QUARANTINE_BYTES_MAX;
         let (entries, next) = self.node(partition).quarantine(from, count_max, bytes_max);
         QuarantinePage {
             cluster: self.config.cluster,
@@ -294,8 +301,8 @@ impl Driver {
         }
     }
 
-    /// The status of each of its replicas, in the order of the partitions. It has no clock: how long they have
-    /// known their leaders is for the caller to add.
+    /// Returns the status of each replica, in the order of the partitions. The driver has no clock, so the
+    /// caller must fill in `leader_for_ms`, the time for which a replica has known its leader.
     pub fn status(&self) -> Vec<PartitionStatus> {
         let of = |(partition, node): (Partition, &Replica)| PartitionStatus {
             partition,
@@ -316,7 +323,7 @@ impl Driver {
     }
 }
 
-const OWN: &str = "the caller names a partition of this driver";
+const HAS_PARTITION: &str = "the caller names a partition of this driver";
 
 /// Checks that the message is within the limits, and that a well-behaved peer can have sent it.
 fn validate_message(node: &Replica, from: NodeId, message: &Message) -> Result<(), HandleError> {

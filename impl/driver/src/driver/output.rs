@@ -9,7 +9,8 @@ use katakv_core::{
 use katakv_storage::store::{ScanView, StoreSnapshot, Stores};
 use katakv_wire::wire::PeerFrame;
 
-/// What to do. The caller can do each at once: what has to wait for the disk waits inside the replica.
+/// An action for the driver's caller. The caller may execute it at once, because the replica itself holds
+/// back whatever must wait for a sync.
 #[derive(Debug)]
 pub enum Output {
     /// Append the record to the WAL under this partition.
@@ -35,26 +36,27 @@ pub enum Output {
         /// The answer.
         reply: Reply,
     },
-    /// Read a page of a scan and answer a client with it. Reading may take longer than a replica can stop.
+    /// Read a page of a scan, and answer a client with it. The caller does the read, because it may take too
+    /// long for the replica to wait.
     Page {
         /// The client's request.
         request: RequestId,
         /// The last entry whose changes the page shows.
         at: EntryId,
-        /// What to read the page from.
+        /// The view of the store from which to read the page.
         view: ScanView,
     },
     /// Restart the partition's one timer.
     Arm {
         /// The partition.
         partition: Partition,
-        /// What it means when the timer fires.
+        /// The kind of timeout to report when the timer fires.
         timer: Timer,
     },
 }
 
 impl Output {
-    /// The size of the keys and values of a reply; 0 for anything else.
+    /// Returns the bytes of the keys and values in a reply, or 0 if this output is not a reply.
     pub fn reply_bytes(&self) -> usize {
         match self {
             Output::Reply { reply, .. } => reply.bytes(),

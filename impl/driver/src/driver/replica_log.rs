@@ -1,11 +1,12 @@
-//! The log of a replica in production: all entries in memory that are not compacted, and the epoch history of
-//! all.
+//! The log of a server's replica. It keeps the entries that are not compacted in memory, and the epoch
+//! history of all entries.
 //!
-//! It does what [`Log`] asks for, exactly as the checker's `MemLog` (a test compares them). It never touches
-//! the disk: after a restart its content comes from the WAL. Memory grows with the log, less what is
-//! compacted.
+//! [`ReplicaLog`] implements [`Log`] exactly as the model checker's `MemLog` does, and a test compares the
+//! two. It never touches the disk: after a restart, its content comes from the WAL. Its memory grows with the
+//! log, and shrinks with each compaction.
 //!
-//! It has neither `Clone` nor `Eq` nor `Hash`, so that no code copies or compares a whole log by accident.
+//! The type implements neither `Clone` nor `Eq` nor `Hash`, so that no code copies or compares a whole log by
+//! accident.
 
 use katakv_core::{Entry, EntryId, Epoch, EpochHistory, Index, Log, bounded};
 
@@ -13,22 +14,23 @@ use katakv_core::{Entry, EntryId, Epoch, EpochHistory, Index, Log, bounded};
 #[derive(Debug, Default)]
 pub struct ReplicaLog {
     entries: Vec<Entry>,
-    /// What they take.
+    /// The total size of `entries`, by [`Entry::bytes`].
     bytes: usize,
-    /// Finds the epoch of an index. This takes time by the number of leaderships, not of entries.
+    /// Maps each index to its epoch. The time of a lookup depends on the number of epochs, not of entries.
     epoch_history: EpochHistory,
     compacted: EntryId,
 }
 
 impl ReplicaLog {
-    /// How many of `entries` are up to `index`; `None` if `index` is compacted.
+    /// Returns how many of `entries` have an index up to `index`, or `None` if `index` is before the last
+    /// compacted entry.
     fn offset(&self, index: Index) -> Option<usize> {
         let offset = index.0.checked_sub(self.compacted.index.0)?;
         // An index beyond the address space is beyond the end of any log.
         Some(usize::try_from(offset).unwrap_or(usize::MAX))
     }
 
-    /// What its entries take in memory, by [`Entry::bytes`]. Encoded they may be much shorter.
+    /// The size of the log's entries in memory, by [`Entry::bytes`]. Their encoding may be much shorter.
     pub fn bytes(&self) -> usize {
         self.bytes
     }
@@ -39,7 +41,8 @@ impl ReplicaLog {
         self.bytes_back_from(self.last().index, bytes)
     }
 
-    /// The index that lies about `bytes` of entries before `index`, as far as the log reaches back.
+    /// Returns the index that lies about `bytes` of entries before `index`. Goes back no further than the
+    /// last compacted entry.
     pub fn bytes_back_from(&self, index: Index, bytes: usize) -> Index {
         let mut left = bytes;
         let before = self.entries.iter().take(self.offset(index).unwrap_or(0));

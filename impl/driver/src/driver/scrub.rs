@@ -1,8 +1,8 @@
 //! The scrub: verifies the tables and closed log segments of a running node, one file at a time.
 //!
-//! A pass goes from the newest file of each kind to the oldest. So it ends however fast the node writes, and one
-//! [`FileId`] says how far it has come. The file `scrub` keeps that position and the findings across restarts. A node
-//! starts without that file: then a new pass begins.
+//! A pass goes from the newest file of each kind to the oldest. So it ends however fast the node writes, and
+//! one [`FileId`] says how far it has come. The file `scrub` keeps that position and the findings across
+//! restarts. If that file is missing, the node still starts, and begins a new pass.
 
 use katakv_storage::disk::{disk, small_file};
 use katakv_storage::immutable::{self, Correction, FileId};
@@ -30,8 +30,8 @@ pub struct Finding {
     id: FileId,
     /// The path within the data directory.
     pub file: String,
-    /// Whether all blocks of the table are valid. The node then applies entries to outdated values without noticing,
-    /// so such a finding lasts until a rebuild.
+    /// Whether the table has a wrong checksum, although all its blocks are valid. The node may then have
+    /// applied entries to outdated values without noticing, so such a finding lasts until a rebuild.
     #[serde(default)]
     pub can_spread: bool,
 }
@@ -41,12 +41,13 @@ pub struct Finding {
 pub struct Verified {
     /// The size of the file.
     pub bytes: u64,
-    /// A correction of the file's checksum, to be saved.
+    /// A correction of the file's checksum, which the caller should save.
     pub correction: Option<Correction>,
 }
 
 impl State {
-    /// Reads the state that was saved in the data directory `dir`, if there is an intact one.
+    /// Reads the state that was saved in the data directory `dir`. Returns the default state if the file is
+    /// missing, damaged or unreadable.
     pub fn load(dir: &Path) -> State {
         let file = dir.join(FILE);
         let saved = small_file::read(&file).and_then(|text| toml::from_str(&text).map_err(io::Error::other));
@@ -58,8 +59,8 @@ impl State {
         })
     }
 
-    /// A table of the data directory `dir` whose damage may have spread, and which has since been compacted or repaired.
-    /// No checksum shows that damage any more.
+    /// Returns a table of the data directory `dir` whose damage may have spread, and which has since been
+    /// compacted or repaired. No checksum shows that damage any more.
     pub fn hidden_damage(dir: &Path, identity: Identity) -> Option<PathBuf> {
         let still_shows = |finding: &Finding| {
             let mut files = immutable::list(dir).into_iter().flatten();
@@ -78,7 +79,8 @@ impl State {
             .any(|finding| matches!(finding.id, FileId::Table(_)))
     }
 
-    /// Adds a table that other work has found damaged. The next pass verifies that finding like any other.
+    /// Adds a finding for a table whose damage was noticed outside the scrub. The next pass verifies that
+    /// finding like any other.
     pub fn add_table(&mut self, table: u64) {
         let id = FileId::Table(table);
         if self.findings.iter().all(|finding| finding.id != id) {
@@ -90,7 +92,8 @@ impl State {
         }
     }
 
-    /// Adds a table that other work has found with valid blocks under a wrong checksum.
+    /// Like [`State::add_table`], for a table that has valid blocks but a wrong checksum. Such damage can
+    /// spread.
     pub fn add_stale_table(&mut self, table: u64) {
         self.add_table(table);
         let findings = self.findings.iter_mut();
@@ -115,13 +118,15 @@ impl State {
         let mut left = immutable::list(dir)?;
         left.retain(|file| self.position.is_none_or(|position| file.id() < position));
         let Some(file) = left.into_iter().max_by_key(|file| file.id()) else {
-            (self.position, self.completed_ms) = (None, Some(unix_ms));
+            self.position = None;
+            self.completed_ms = Some(unix_ms);
             return Ok(None);
         };
         let bytes = disk().metadata(&file.path).map_or(0, |file| file.bytes);
         let id = file.id();
         let verified = file.verify(identity);
-        // The search for a proof is slow, and would fail again.
+        // If this file already has a finding that can spread, do not try to prove its checksum mismatch
+        // harmless. That search is slow, and would fail again.
         let has_searched = self
             .findings
             .iter()

@@ -22,7 +22,7 @@ use katakv_wire::placement::{NODES_MAX, Placement};
 use katakv_wire::wire::ClusterId;
 use std::path::{Path, PathBuf};
 
-/// The log of a stopped node. Reading it changes nothing, and the node cannot start meanwhile.
+/// The log of a stopped node. Reading it changes nothing. The node cannot start while this value exists.
 #[derive(Debug)]
 pub struct StoppedNode {
     dir: PathBuf,
@@ -181,7 +181,7 @@ impl StoppedNode {
             || (store.applied(), store.generation()) != (EntryId::ZERO, 0)
     }
 
-    /// The identity of its log and its store.
+    /// The identity that is stored in the node's log and store.
     pub fn identity(&self) -> Identity {
         self.identity
     }
@@ -204,7 +204,7 @@ impl StoppedNode {
         (u128::from_be_bytes(self.identity.0) >> 32) as u32
     }
 
-    /// Its cluster, and its id.
+    /// The id of the node's cluster, and the node's own id.
     pub fn owner(&self) -> (ClusterId, NodeId) {
         owner(self.identity.0)
     }

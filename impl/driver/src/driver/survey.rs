@@ -2,8 +2,8 @@
 //! store, and a few small metadata files. One of those files, `origin`, lists the other metadata files, and
 //! tells the directory from a copy of it (see `origin.rs`).
 //!
-//! This module does the I/O. From its findings, the core's [`Survey::condition`] decides whether the
-//! directory is unused, is complete, or must be rebuilt from the node's peers.
+//! This module does the I/O. From its findings, [`Survey::condition`] decides whether the directory is
+//! unused, is complete, or must be rebuilt from the node's peers.
 
 use super::{OpenError, bootstrap_file, data_dir, layout_file, origin, version_file};
 use katakv_policy::data_dir::{Condition, Flaw, Part, Survey};

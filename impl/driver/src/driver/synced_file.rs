@@ -1,11 +1,11 @@
 //! The file `synced` in a data directory: how far the log was synced, kept outside the log.
 //!
-//! A log whose last records have turned into zeros looks as it did before they were written. So does an earlier copy of the
-//! log. This file tells both from a log that is whole.
+//! A log whose last records have turned into zeros looks as it did before they were written. So does an
+//! earlier copy of the log. This file tells both from a complete log.
 //!
-//! The node overwrites the file after each sync of the log, before it acts on that sync. It does not wait for the disk, so a
-//! power failure may leave an older position, or ruin the file. The position is therefore only a lower bound, and a file
-//! that is ruined says nothing.
+//! The node overwrites the file after each sync of the log, before it acts on that sync. The node does not
+//! wait for the file's own sync, so a power failure may leave an older position, or corrupt the file. The
+//! position is therefore only a lower bound, and a corrupt file is ignored.
 
 use super::OpenError;
 use katakv_storage::disk::{File, Mode, directory, disk};
@@ -15,11 +15,12 @@ use std::path::Path;
 
 pub(super) const FILE: &str = "synced";
 
-/// The position, and its checksum.
+/// The file's content: the LSN of the last synced record, and a checksum of that LSN.
 type Content = [u8; 12];
 
 fn encode(Lsn(lsn): Lsn) -> Content {
-    let (mut content, position) = ([0; _], lsn.to_le_bytes());
+    let mut content = [0; _];
+    let position = lsn.to_le_bytes();
     content[..8].copy_from_slice(&position);
     content[8..].copy_from_slice(&crc32c::crc32c(&position).to_le_bytes());
     content
@@ -47,13 +48,14 @@ pub(super) fn check(dir: &Path, last: Lsn) -> Result<(), OpenError> {
     }
 }
 
-/// The open file of a running node.
+/// The file `synced`, which a running node keeps open.
 #[derive(Debug)]
 pub struct SyncedFile(Option<Box<dyn File>>);
 
 impl SyncedFile {
-    /// Makes a new file in `dir`, whose log is synced through `lsn`, so that a copy of hard links keeps the old one. A node
-    /// with a full disk must still start, and then goes on with the old file.
+    /// Creates the file in `dir`, whose log is synced through `lsn`. An existing file is replaced and not
+    /// overwritten, so that a hard-linked copy of the directory keeps the old one. If replacing fails, the
+    /// node goes on with the old file, because it must start even with a full disk.
     pub fn create(dir: &Path, lsn: Lsn) -> SyncedFile {
         let file = dir.join(FILE);
         let replaced = directory::replace_file(&file, &encode(lsn));
@@ -64,12 +66,13 @@ impl SyncedFile {
         SyncedFile(opened.inspect_err(warn).ok())
     }
 
-    /// Notes that the log is synced through `lsn`. After a failure the file has an older position, or none.
+    /// Records that the log is synced through `lsn`. Errors are ignored: they leave an older position in the
+    /// file, or none.
     pub fn note(&self, lsn: Lsn) {
         let _ = self.0.as_ref().map(|file| file.write_all_at(&encode(lsn), 0));
     }
 
-    /// Makes the position survive a power failure, if the disk lets it.
+    /// Syncs the file, so that the position survives a power failure. Errors are ignored.
     pub fn sync(&self) {
         let _ = self.0.as_ref().map(|file| file.sync_data());
     }
