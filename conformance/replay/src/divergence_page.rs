@@ -1,4 +1,5 @@
-//! A divergence as a page: the trace, drawn, and at its last step the model's side and the node's.
+//! Draws a divergence as an HTML page: the trace, with the model's and the node's values side by side at its
+//! last step.
 
 use crate::harness::Divergence;
 use crate::real::Mismatch;
@@ -27,7 +28,7 @@ fn sides(mismatch: &Mismatch) -> diagram::Divergence {
     }
 }
 
-/// The phrases of both sides in pairs.
+/// Splits both sides into phrases, and pairs the phrases by position.
 fn pair_phrases(sides: [&str; 2]) -> Vec<[String; 2]> {
     let sides = sides.map(|side| Vec::from_iter(side.split(BETWEEN)));
     let phrase =

@@ -167,10 +167,10 @@ pub fn replay_on(
         harness.binary = binary.map(Path::to_owned);
         let batches = traces.chunks(TRACES_PER_BATCH).enumerate();
         for (batch, traces) in batches.skip(worker).step_by(workers) {
-            for (place, trace) in traces.iter().enumerate() {
-                let number = batch * TRACES_PER_BATCH + place;
+            for (position, trace) in traces.iter().enumerate() {
+                let number = batch * TRACES_PER_BATCH + position;
                 harness.runs_client = number.is_multiple_of(traces_per_client);
-                harness.replay_before(&traces[place + 1..], number, trace)?;
+                harness.replay_before(&traces[position + 1..], number, trace)?;
                 progress(done.fetch_add(1, Ordering::Relaxed) + 1);
             }
         }

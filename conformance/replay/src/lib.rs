@@ -1,4 +1,4 @@
-//! Model to nodes: traces of the model, replayed on real nodes in lockstep with it.
+//! Replays traces of the model on real nodes, in lockstep with the model.
 //!
 //! | file | what it does |
 //! |---|---|
@@ -9,9 +9,9 @@
 //! | `harness` | replays traces, and compares the whole state after each step |
 //! | `interleaved` | replays traces with the server's own steps between the model's |
 //! | `servers` | replays traces on whole servers, in the simulation |
-//! | `saved` | reads the traces that those two have saved |
+//! | `saved` | reads the traces that `interleaved` and `servers` have saved |
 //! | `shrink` | finds the shortest trace that still diverges |
-//! | `divergence_page` | draws it, with the states of model and node side by side |
+//! | `divergence_page` | draws a divergence, with the states of model and node side by side |
 //! | `drill` | fixed scripts of faults on whole servers, each with an oracle of its own |
 //! | `generated` | the named tests that are generated from the three guarantees |
 #![allow(

@@ -1,4 +1,5 @@
-//! What a saved divergence has beside its trace: server steps, or a setup for whole servers.
+//! Reads the extra keys that a saved divergence has beside its trace: server steps, or a setup for whole
+//! servers.
 
 use super::interleaved::Schedule;
 use super::servers::ServerTrace;
@@ -8,14 +9,14 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::path::Path;
 
-/// The traces of a file that have further keys.
+/// The traces of a file that have extra keys.
 #[derive(Default)]
 pub struct Saved {
     pub schedules: Vec<Schedule>,
     pub on_servers: Vec<ServerTrace>,
 }
 
-/// Reads a file or folder in one pass. Returns all its traces, and those with further keys.
+/// Reads a file or folder in one pass. Returns all its traces, and separately those with extra keys.
 pub fn read(path: &Path) -> anyhow::Result<(Vec<Claimed>, Saved)> {
     let mut saved = Saved::default();
     let traces = load_with_claims(path, &mut |json| {

@@ -1,4 +1,4 @@
-//! A trace for whole servers: its file, and how it is shrunk. `katakv_simulation::replay` runs it.
+//! Saves and shrinks a trace for whole servers. `katakv_simulation::replay` runs the trace.
 
 use super::shrink::possible;
 use katakv_model_actors::process::terminal::ParallelProgress;
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 const REPLAYS_MAX: usize = 60;
 
-/// The outages that 0.7.0 has named in saved traces: that name, and the nearest generated outage.
+/// Maps each outage name that release 0.7.0 wrote into saved traces to the nearest generated outage.
 #[rustfmt::skip]
 const OUTAGES_OF_0_7_0: [(&str, &str); 16] = [
     ("a follower is killed twice", "kill during recovery with sessions"),
@@ -30,7 +30,8 @@ const OUTAGES_OF_0_7_0: [(&str, &str); 16] = [
     ("a follower is unreachable", "isolation during flush with sessions"),
 ];
 
-/// As JSON, this is a trace with one more key. So every command that reads traces opens it.
+/// A trace, and the setup of the servers that replay it. As JSON, this is a trace with one more key, so every
+/// command that reads traces can open it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ServerTrace {
     #[serde(flatten, deserialize_with = "crate::flattened::deserialize")]
@@ -39,7 +40,7 @@ pub struct ServerTrace {
 }
 
 impl ServerTrace {
-    /// The trace's checksum decides the setup, which has no outage.
+    /// Adds a setup without an outage to `trace`. The trace's checksum is the setup's seed.
     pub fn of(trace: Trace) -> ServerTrace {
         let seed = super::traces::checksum(&trace);
         let servers = Setup {
@@ -61,7 +62,7 @@ impl ServerTrace {
         replay(&self.trace.cluster()?, &self.trace.steps, &setup)
     }
 
-    /// Leaves out steps for as long as the servers still diverge.
+    /// Returns a shorter trace, by leaving out steps for as long as the servers still diverge.
     pub fn shrunk(&self) -> ServerTrace {
         let progress = ParallelProgress::new(REPLAYS_MAX, "replays to shrink the trace");
         let mut budget = 1..=REPLAYS_MAX;
@@ -83,7 +84,7 @@ impl ServerTrace {
             shortest = attempt;
             Some(shortest.trace.steps.clone())
         };
-        // Many bugs show in the ending alone.
+        // Try the empty trace first, because many bugs show in the free run that follows the last step.
         if let Some(steps) = diverges(Vec::new()).or_else(|| diverges(self.trace.steps.clone())) {
             fewer_steps(steps, diverges);
         }

@@ -1,7 +1,8 @@
-//! The shortest trace on which model and real nodes diverge.
+//! Finds the shortest trace on which the model and the real nodes diverge.
 //!
-//! Steps are left out for as long as the rest is a path of the model and still diverges. A step that is no longer possible
-//! without an earlier one goes as well. Replays are deterministic, so the result is, too.
+//! Steps are left out for as long as the rest is a path of the model and still diverges. If leaving out a
+//! step makes a later one impossible, that one is removed too. Replays are deterministic, so the result is,
+//! too.
 
 use crate::divergence_page;
 use crate::harness::{Divergence, replay_on};
@@ -23,15 +24,16 @@ pub fn shrink(trace: &Trace, data_dir: &Path) -> ShrunkTrace {
     shrink_on(None, trace, data_dir)
 }
 
-/// The same. With a `binary`, each node is a process of that program.
+/// Like [`shrink()`], but if `binary` is given, each node is a process of that program.
 pub fn shrink_on(binary: Option<&Path>, trace: &Trace, data_dir: &Path) -> ShrunkTrace {
     let with = |steps| Trace::new(&trace.scope, trace.mutant.as_deref(), steps);
-    let (mut replays, mut divergence) = (0, None);
+    let mut replays = 0;
+    let mut divergence = None;
     let mut diverges = |mut trace: Trace| {
         replays += 1;
         let dir = data_dir.join(replays.to_string());
         let diverged = replay_on(binary, slice::from_ref(&trace), &dir, 1, |_| {}).err();
-        // If it cannot be removed, it only takes space.
+        // Ignore errors: a directory that is left behind only takes space.
         let _ = fs::remove_dir_all(dir);
         // The steps after a divergence have nothing to do with it.
         trace.steps.truncate(divergence.insert(diverged?).step);
@@ -44,7 +46,7 @@ pub fn shrink_on(binary: Option<&Path>, trace: &Trace, data_dir: &Path) -> Shrun
     ShrunkTrace { trace, divergence }
 }
 
-/// The trace without the steps that are impossible.
+/// Returns `trace` without the steps that the model does not allow.
 pub fn possible(trace: &Trace) -> Option<Trace> {
     Some(Trace {
         steps: katakv_blackbox::possible_steps(&trace.cluster().ok()?, &trace.steps),
@@ -54,8 +56,8 @@ pub fn possible(trace: &Trace) -> Option<Trace> {
 
 impl ShrunkTrace {
     /// Writes the trace to `file`, for `replay --traces`, `katakv-model explore --trace` and `diagram`.
-    /// Beside it goes a page that shows where model and node diverge, and its path is returned. A trace that
-    /// is no path of the model has none.
+    /// Beside it, writes a page that shows where the model and the node diverge. Returns the page's path, or
+    /// `None` if the trace is not a path of the model and so has no page.
     pub fn save_with_page(&self, file: &Path) -> anyhow::Result<Option<PathBuf>> {
         self.save_as(json!(self.trace), file)
     }
@@ -75,7 +77,7 @@ impl ShrunkTrace {
     }
 }
 
-/// The steps as sentences, then the difference.
+/// Prints the steps as sentences, and then the difference.
 impl fmt::Display for ShrunkTrace {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.trace.with_violations().unwrap_or_default())?;

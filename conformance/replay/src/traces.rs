@@ -1,4 +1,4 @@
-//! Traces that cover every edge of a scope, files of traces, and parts of them.
+//! Generates traces that cover every edge of a scope. Also saves, loads and samples traces.
 
 use crate::shrink;
 use anyhow::{Context, anyhow, ensure};
@@ -50,7 +50,8 @@ impl Suite {
     }
 }
 
-/// A graph is held in memory, with some kilobytes for each state.
+/// The limit on the states of a suite's graph. The graph is held in memory, and takes some kilobytes for each
+/// state.
 const STATES_MAX: usize = 3_000_000;
 
 fn ensure_fits(mut scope: Scope) -> anyhow::Result<()> {
@@ -73,9 +74,9 @@ fn ensure_fits(mut scope: Scope) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The traces of the specification in the folder `specs`: the shortest way to each witness, and to where each
-/// mutant fails. Most are in scopes that are too large to be replayed edge by edge. Only the steps remain
-/// that the correct model takes.
+/// Loads the traces of the specification in the folder `specs`: the shortest path to each witness, and to the
+/// failure of each mutant. Most are in scopes that are too large to be replayed edge by edge. Keeps only the
+/// steps that the correct protocol can take.
 pub fn of_specification(specs: &Path, is_chosen: fn(&Scope) -> bool) -> anyhow::Result<Vec<Trace>> {
     let mut traces = Vec::new();
     for folder in ["mutants", "witnesses"] {
@@ -111,7 +112,7 @@ pub fn load(file: &Path) -> anyhow::Result<Vec<Trace>> {
         .collect())
 }
 
-/// The same, each with what it is meant to show.
+/// Like [`load`], but returns each trace with its claim: what the trace is meant to show.
 pub fn load_with_claims(file: &Path, visit: &mut Visitor<'_>) -> anyhow::Result<Vec<Claimed>> {
     let traces = read_visiting(file, visit).map_err(|error| match error {
         ReadError::Io(..) => {
@@ -127,12 +128,12 @@ pub fn load_with_claims(file: &Path, visit: &mut Visitor<'_>) -> anyhow::Result<
     Ok(traces)
 }
 
-/// The seed of all that a replay adds to `trace`.
+/// Returns the checksum of `trace`. It seeds every random choice that a replay adds to the trace.
 pub fn checksum(trace: &Trace) -> u32 {
     crc32c::crc32c(&serde_json::to_vec(trace).expect("a trace is JSON"))
 }
 
-/// `count` of `all`, spread evenly, each with its position. All of them, if there are fewer.
+/// Picks `count` evenly spaced items of `all`, each with its position. Picks every item if there are fewer.
 pub fn sample<T>(all: Vec<T>, count: usize) -> impl Iterator<Item = (usize, T)> {
     let len = all.len();
     let is_chosen = move |position: usize| position * count / len != (position + 1) * count / len;

@@ -1,6 +1,8 @@
-//! What a node must answer once the cluster has settled, given its fault in the model of replicas.
+//! Checks what each node answers once the cluster has settled, given the node's fault in the model of faulty
+//! disks.
 //!
-//! The model has one read and one leader. A server has many more ways to ask, and each has its own code that feeds the rules.
+//! That model has one kind of read, and one leader. A server has many more kinds of request, and each has its
+//! own code that calls the rules.
 
 use super::PROMPT;
 use anyhow::{bail, ensure};
@@ -22,7 +24,7 @@ pub(super) fn living(settled: &Settled) -> impl DoubleEndedIterator<Item = (Node
     nodes.filter(|(node, _)| Some(*node) != settled.dead)
 }
 
-/// Fails at the first wrong answer after `event`.
+/// Checks the answers of all living nodes after `event`, and fails at the first wrong one.
 pub(super) fn check(
     event: Event,
     settled: &Settled,
@@ -33,7 +35,7 @@ pub(super) fn check(
         check_probes(node, fault, cluster, probe)?;
         check_mark_of_backups(node, fault, cluster, probe)?;
         if fault == Some(Fault::Suspect)
-            && let Some(request) = leak(node, cluster, probe)?
+            && let Some(request) = first_answered_request(node, cluster, probe)?
         {
             bail!("{node} answers {request} from its suspect store");
         }
@@ -47,7 +49,8 @@ pub(super) fn check(
     }
 }
 
-/// A restart cures only a hung disk, so no other fault may fail the liveness probe. A suspect node is not ready.
+/// Checks the node's liveness and readiness probes. Only a hung disk may fail the liveness probe, because a
+/// restart cures no other fault. A suspect node must not be ready.
 fn check_probes(
     node: NodeId,
     fault: Option<Fault>,
@@ -75,7 +78,8 @@ fn check_probes(
     Ok(())
 }
 
-/// A backup is marked if its node says that it may hold outdated values. A read error is no evidence of those.
+/// Checks that the node reports possibly outdated values if and only if it may hold some. Its backups are
+/// marked by that report. A read error is no evidence of outdated values.
 fn check_mark_of_backups(
     node: NodeId,
     fault: Option<Fault>,
@@ -96,7 +100,8 @@ fn check_mark_of_backups(
     }
 }
 
-/// A node that cannot read its store cannot know what its quarantine lacks. No leader has written the entry that it is asked about.
+/// Checks that a node with an unreadable store refuses to tell the fate of a lost write, because it cannot
+/// know what its quarantine lacks. The request names an entry that no leader has written.
 fn check_lost_write(node: NodeId, cluster: &mut Cluster<'_>, probe: &Probe) -> anyhow::Result<()> {
     let at = EntryId::new(Epoch::ZERO, Index(1));
     let reply = finish(cluster, probe.ask(node.0.into(), RequestBody::Fate { at }))?;
@@ -107,7 +112,8 @@ fn check_lost_write(node: NodeId, cluster: &mut Cluster<'_>, probe: &Probe) -> a
     Ok(())
 }
 
-/// A leader takes no writes during a transfer, so it must not begin one to a `dead` node.
+/// Checks that `node` begins no leadership transfer to the `dead` node. A leader takes no writes during a
+/// transfer.
 fn check_transfer(
     node: NodeId,
     dead: NodeId,
@@ -127,9 +133,16 @@ fn check_transfer(
     Ok(())
 }
 
-/// A kind of request that depends on what keys hold, and that `node` does not refuse.
-fn leak(node: NodeId, cluster: &mut Cluster<'_>, probe: &Probe) -> anyhow::Result<Option<&'static str>> {
-    let (partition, key, seen) = (probe.partition, || probe.key("hot", 0), EntryId::ZERO);
+/// Sends `node` each kind of request whose result depends on stored values. Returns the name of the first one
+/// that the node answers, or `None` if it answers none.
+fn first_answered_request(
+    node: NodeId,
+    cluster: &mut Cluster<'_>,
+    probe: &Probe,
+) -> anyhow::Result<Option<&'static str>> {
+    let partition = probe.partition;
+    let key = || probe.key("hot", 0);
+    let seen = EntryId::ZERO;
     let scan = Scan {
         prefix: Bytes::default(),
         after: None,
@@ -181,7 +194,8 @@ fn leak(node: NodeId, cluster: &mut Cluster<'_>, probe: &Probe) -> anyhow::Resul
             },
         )
     });
-    let (snapshot, after) = (None, None);
+    let snapshot = None;
+    let after = None;
     let backup = (
         "a backup",
         ClientRequest::SnapshotPage {

@@ -1,4 +1,5 @@
-//! A follower that restarts without its fault counts again: its peers hold nothing against it that its last process has said.
+//! Checks that a follower counts again after a restart has cured its fault. Its peers must forget the fault
+//! that its previous process has reported.
 
 use super::{SECOND_VARIANT, lasting};
 use anyhow::Context;
@@ -13,7 +14,7 @@ use std::time::Duration;
 const NOTICED_WITHIN: Duration = Duration::from_secs(3);
 const RESTART: Duration = Duration::from_millis(200);
 
-/// The follower's fault.
+/// The kind and severity of the follower's fault.
 #[derive(Clone, Copy)]
 pub(super) struct Cure(FaultKind, f64);
 
@@ -25,7 +26,7 @@ impl Cure {
         Cure(FaultKind::UnreadableTable, SECOND_VARIANT),
     ];
 
-    /// `replicas` has the leader first.
+    /// Runs the drill. The array lists the leader, the follower that gets the fault, and the other follower.
     pub(super) fn run(
         self,
         cluster: &mut Cluster<'_>,
@@ -39,7 +40,7 @@ impl Cure {
         });
         for _ in 0..10 {
             finish(cluster, probe.write(0, AckLevel::Quorum))?;
-            // The follower may refuse this read, which makes it use its tables.
+            // This read makes the follower use its tables. The follower may refuse it.
             let key = probe.key("unknown", cluster.now.as_millis() as u32);
             drop(probe.ask(cured, RequestBody::StaleRead { key }));
             cluster.run_until(NOTICED_WITHIN / 10, || false)?;

@@ -1,7 +1,8 @@
-//! Bounds the time to recover after a cut that is long, or that no side is told of.
+//! Checks how fast the cluster recovers from a network cut that is long, or of which neither side is
+//! notified.
 //!
-//! The cluster is idle, so no full queue gives a dead connection away. And a long cut lets every pause between two attempts to
-//! connect grow to its limit.
+//! The cluster is idle, so no full queue reveals a dead connection. And a long cut lets the backoff between
+//! attempts to connect grow to its limit.
 
 use super::{SECOND_VARIANT, lasting};
 use anyhow::bail;
@@ -38,7 +39,7 @@ impl Cut {
         Cut::LongAbsence,
     ];
 
-    /// `replicas` has the leader first.
+    /// Runs the drill. The first of `replicas` is the leader.
     pub(super) fn run(
         self,
         cluster: &mut Cluster<'_>,
@@ -81,7 +82,8 @@ impl Cut {
     }
 }
 
-/// The first partition in which a write at level `all` fails. The client is new, so its own connections work.
+/// Returns the first partition in which a write at level `all` fails. Uses a new client, whose connections
+/// the cut has not broken.
 fn unwritten(cluster: &mut Cluster<'_>, probe: &Probe) -> anyhow::Result<Option<Partition>> {
     let nodes = cluster.nodes.clone();
     let writes = probe.begin(async move |_, _| {

@@ -30,15 +30,15 @@ use katakv_simulation::outage::probe::Probe;
 use katakv_simulation::plan::{Fault, FaultKind, Plan, Settings};
 use katakv_simulation::watchdog;
 use links::Cut;
-use outcomes::Back;
+use outcomes::Reconnect;
 use std::fmt;
 use std::time::Duration;
 use wait::Wait;
 
-/// A request counts as served only within this time, which has room for a few slow syncs.
+/// A request counts as served only if it is answered within this time, which allows for a few slow syncs.
 const PROMPT: Duration = Duration::from_millis(1500);
 
-/// One script.
+/// A fixed script of faults, with its own checks.
 #[derive(Clone)]
 pub struct Drill(Script);
 
@@ -46,18 +46,21 @@ pub struct Drill(Script);
 enum Script {
     Replicas(Vec<Event>),
     Wait(Wait),
-    Outcomes(Back),
+    Outcomes(Reconnect),
     Links(Cut),
     Cures(Cure),
 }
 
 impl Drill {
-    /// The drills in which this guarantee is at stake.
+    /// Returns the drills that test `guarantee`.
     pub fn of(guarantee: &str) -> Vec<Drill> {
         match guarantee {
             "replication" => {
                 let waits = Wait::all().into_iter().map(Script::Wait);
-                waits.chain(Back::ALL.map(Script::Outcomes)).map(Drill).collect()
+                waits
+                    .chain(Reconnect::ALL.map(Script::Outcomes))
+                    .map(Drill)
+                    .collect()
             }
             "failover" => {
                 let replicas = paths::covering().into_iter().map(Script::Replicas);
@@ -83,15 +86,18 @@ impl Drill {
         }
     }
 
+    /// Runs the drill on a new simulated cluster.
+    ///
     /// # Errors
-    /// The first thing that the servers do wrong.
+    /// Returns the first thing that the servers do wrong.
     pub fn run(&self) -> anyhow::Result<()> {
         let mut plan = Plan {
             segment_bytes: Outage::SEGMENT_BYTES,
             settings: Settings::shipped(),
             ..Plan::manual(crc32c::crc32c(self.to_string().as_bytes()), REPLICAS)
         };
-        // In production, neither TCP nor the next pass of the scrub comes soon enough to make up for a mistake.
+        // In production, TCP's timeout and the scrub's next pass come too late to make up for a bug. So keep
+        // them from hiding one here.
         plan.settings.tcp_timeout = Duration::from_secs(50);
         plan.settings.scrub.interval_ms = u32::MAX;
         if matches!(self.0, Script::Wait(_)) {
@@ -105,7 +111,7 @@ impl Drill {
             match &self.0 {
                 Script::Replicas(path) => replicas::replay(path, cluster, &mut probe),
                 Script::Wait(wait) => wait.run(cluster, &probe, replicas),
-                Script::Outcomes(back) => back.run(cluster, &probe),
+                Script::Outcomes(reconnect) => reconnect.run(cluster, &probe),
                 Script::Links(cut) => cut.run(cluster, &mut probe, replicas),
                 Script::Cures(cure) => cure.run(cluster, &mut probe, replicas),
             }
@@ -118,14 +124,14 @@ impl fmt::Display for Drill {
         match &self.0 {
             Script::Replicas(path) => f.write_str(&replicas::name(path)),
             Script::Wait(wait) => wait.fmt(f),
-            Script::Outcomes(back) => back.fmt(f),
+            Script::Outcomes(reconnect) => reconnect.fmt(f),
             Script::Links(cut) => cut.fmt(f),
             Script::Cures(cure) => cure.fmt(f),
         }
     }
 }
 
-/// A fault of `machine` that begins now and stays, in the first of its [variants](Fault::variant).
+/// Returns a fault of `machine` that begins now and lasts, in the first of its [variants](Fault::variant).
 fn lasting(kind: FaultKind, machine: usize) -> Fault {
     Fault::new(kind, machine, Duration::ZERO..UNTIL_HEALED)
 }

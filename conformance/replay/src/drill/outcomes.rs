@@ -1,4 +1,5 @@
-//! Compares the reply to a Redis write with what the write has done, if the router is cut off while the nodes commit it.
+//! Cuts the router off while the nodes commit a Redis write, and compares the reply with what the write has
+//! done.
 
 use super::lasting;
 use anyhow::{Context, ensure};
@@ -11,10 +12,11 @@ use katakv_simulation::plan::FaultKind;
 use std::fmt;
 use std::time::Duration;
 
-/// The router is cut off in the middle of the first sync.
+/// How long a sync takes. The router is cut off in the middle of the first one.
 const SYNC: Duration = Duration::from_millis(100);
 
-/// Commands on the key `K`, whose value is 0. Each has its last reply and the value after one execution.
+/// Commands on the key `K`, whose value is 0 at first. Each row also has the last reply, and the key's value
+/// after the commands have run once.
 const WRITES: [(&str, &str, Option<&str>); 8] = [
     ("SET K 1", "+OK", Some("1")),
     ("INCR K", ":1", Some("1")),
@@ -26,15 +28,15 @@ const WRITES: [(&str, &str, Option<&str>); 8] = [
     ("EVAL return(redis.call('incr',KEYS[1])) 1 K", ":1", Some("1")),
 ];
 
-/// When the router is back.
+/// When the router can reach the nodes again.
 #[derive(Clone, Copy, PartialEq)]
-pub(super) enum Back {
+pub(super) enum Reconnect {
     WithinTimeout,
     AfterTimeout,
 }
 
-impl Back {
-    pub(super) const ALL: [Back; 2] = [Back::WithinTimeout, Back::AfterTimeout];
+impl Reconnect {
+    pub(super) const ALL: [Reconnect; 2] = [Reconnect::WithinTimeout, Reconnect::AfterTimeout];
 
     pub(super) fn run(self, cluster: &mut Cluster<'_>, probe: &Probe) -> anyhow::Result<()> {
         let router = process::redis_address(&cluster.hosts[REPLICAS].machine);
@@ -64,7 +66,7 @@ impl Back {
         cluster.run_until(SYNC / 2, || false)?;
         cluster.add_fault(lasting(FaultKind::Isolation, REPLICAS));
         set_sync_time(cluster, Duration::ZERO);
-        let seconds = if self == Back::WithinTimeout { 2 } else { 8 };
+        let seconds = if self == Reconnect::WithinTimeout { 2 } else { 8 };
         cluster.run_until(Duration::from_secs(seconds), || false)?;
         cluster.end_faults(|_| true);
 
@@ -80,7 +82,7 @@ impl Back {
                 "“{commands}” has not run exactly once: it has turned 0 into {}, and answers {reply}",
                 value.as_deref().unwrap_or("no value")
             );
-            let expected = if self == Back::WithinTimeout {
+            let expected = if self == Reconnect::WithinTimeout {
                 success
             } else {
                 "-UNKNOWN"
@@ -100,11 +102,11 @@ fn set_sync_time(cluster: &mut Cluster<'_>, time: Duration) {
     }
 }
 
-impl fmt::Display for Back {
+impl fmt::Display for Reconnect {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Back::WithinTimeout => "a router hears of its writes late",
-            Back::AfterTimeout => "a router never hears of its writes",
+            Reconnect::WithinTimeout => "a router hears of its writes late",
+            Reconnect::AfterTimeout => "a router never hears of its writes",
         })
     }
 }

@@ -17,7 +17,7 @@ use tokio::time::timeout;
 
 /// The model's replicas settle within this time, and so must the servers.
 const SETTLED_WITHIN: Duration = Duration::from_secs(7);
-/// For how long the servers must then stay as they are. A leader reviews its leadership once a second.
+/// For how long the servers must stay settled. A leader reviews its leadership once a second.
 const STEADY: Duration = Duration::from_millis(1500);
 const PAUSE: Duration = Duration::from_millis(200);
 
@@ -46,9 +46,11 @@ pub(super) fn replay(path: &[Event], cluster: &mut Cluster<'_>, probe: &mut Prob
     for _ in 0..6 {
         finish(cluster, probe.write(BULK_BYTES, AckLevel::All))?;
     }
-    let (partition, mut leader) = (probe.partition, Some(NodeId(0)));
+    let partition = probe.partition;
+    let mut leader = Some(NodeId(0));
     for (number, (event, expected)) in (1..).zip(path.iter().zip(paths::follow(path))) {
-        // Any able replica may lead, but the next event must meet the model's leader.
+        // Any replica that can serve may be the leader by now. Transfer the leadership, because the next
+        // event needs the same leader as in the model.
         if let Some(leader) = leader {
             let transfer =
                 probe.begin(async move |client, _| Ok(client.transfer_leadership(partition, leader).await?));
@@ -61,7 +63,8 @@ pub(super) fn replay(path: &[Event], cluster: &mut Cluster<'_>, probe: &mut Prob
             bail!("{difference}, {place}");
         }
         answers::check(*event, &expected, cluster, probe).map_err(|wrong| anyhow!("{wrong}, {place}"))?;
-        // The model has no restarts, because a node's suspicion is on its disk.
+        // The model has no restarts, because a suspect node records that state on its disk. So check after
+        // the last event that a restart changes nothing.
         let mut faults = answers::living(&expected);
         let suspect = faults.rfind(|(_, fault)| *fault == Some(model::Fault::Suspect));
         if let Some((node, _)) = suspect.filter(|_| number == path.len()) {
@@ -116,7 +119,8 @@ fn cause(event: Event, cluster: &mut Cluster<'_>, probe: &Probe) -> anyhow::Resu
 }
 
 fn inject(node: usize, fault: model::Fault, cluster: &mut Cluster<'_>) {
-    // The second variants are syncs of 300 ms, and `EIO`. The first one of a hung disk is a hung log.
+    // The second variant of `CrawlingSyncs` takes 300 ms for a sync, and that of `UnreadableTable` returns
+    // `EIO`. The first variant of `HungDisk` hangs the log.
     let (kind, severity) = match fault {
         model::Fault::Slow => (FaultKind::CrawlingSyncs, SECOND_VARIANT),
         model::Fault::Hung => (FaultKind::HungDisk, 0.0),
@@ -148,7 +152,7 @@ fn settle(expected: &Settled, cluster: &mut Cluster<'_>, probe: &Probe) -> anyho
     let mut steady: Option<(Duration, Option<NodeId>)> = None;
     while steady.is_none_or(|(since, _)| cluster.now < since + STEADY) {
         let began = cluster.now;
-        let seen = look(cluster, probe)?;
+        let seen = observe(cluster, probe)?;
         let leader = seen.leader.filter(|_| !expected.able.is_empty());
         let has_moved = steady.is_some_and(|(_, before)| before != leader);
         let moves =
@@ -181,8 +185,9 @@ fn difference(expected: &Settled, seen: &Seen) -> Option<String> {
 }
 
 /// Asks each node for a key that no cache has, and sends a write and a linearizable read to whoever leads.
-fn look(cluster: &mut Cluster<'_>, probe: &Probe) -> anyhow::Result<Seen> {
-    let (partition, hot) = (probe.partition, probe.key("hot", 0));
+fn observe(cluster: &mut Cluster<'_>, probe: &Probe) -> anyhow::Result<Seen> {
+    let partition = probe.partition;
+    let hot = probe.key("hot", 0);
     let key = probe.key("unknown", cluster.now.as_millis() as u32);
     let seen = probe.begin(async move |client, nodes| {
         let answers = async |node: NodeId| {

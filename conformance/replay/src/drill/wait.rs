@@ -13,10 +13,10 @@ use std::fmt;
 use std::path::Path;
 use std::time::Duration;
 
-/// With so many times the default election timeouts, no failover ends a `WAIT` early.
+/// The factor by which the default election timeouts are multiplied, so that no failover ends a `WAIT` early.
 pub(super) const TIMEOUTS: u32 = 20;
 
-/// A leader counts no follower that has been silent for a second.
+/// Longer than the second of silence after which a leader stops counting a follower.
 const OUT_OF_TOUCH: Duration = Duration::from_millis(1300);
 
 /// The value that is written. No log has these bytes for another reason.
@@ -59,7 +59,7 @@ impl Wait {
         all
     }
 
-    /// `replicas` has the leader first.
+    /// Runs the drill. The first of `replicas` is the leader.
     pub(super) fn run(
         self,
         cluster: &mut Cluster<'_>,
@@ -135,7 +135,7 @@ impl Wait {
     }
 }
 
-/// Cuts the power of `node`, and searches its log.
+/// Cuts the power of `node`, and returns whether its log contains [`VALUE`].
 fn has_value(cluster: &mut Cluster<'_>, node: usize) -> anyhow::Result<bool> {
     let host = &mut cluster.hosts[node];
     host.lose_power();

@@ -10,8 +10,8 @@ const FILE: &str = concat!(
 
 const UPDATE: &str = "UPDATE_GOLDENFILES=1 cargo test --workspace --lib explorer_list";
 
-/// The test's name, what it runs on, its scope, and its steps as in an address of the Explorer. A test that has no trace
-/// of the main model has only its name.
+/// Returns the line for `test`: its name, what it runs on, its scope, and its steps as in a URL of the
+/// Explorer. A test that has no trace of the main model has only its name.
 fn line(test: &Test) -> String {
     let (engine, trace) = match &test.case {
         Case::Lockstep(trace, _) => ("lockstep", trace),

@@ -34,33 +34,33 @@ use katakv_simulation::replay::{SkipReason, Verdict, replay_on_redis_port, skip_
 use std::path::Path;
 use std::slice;
 
-/// What `generate --guarantee` has written, in the order of [`GUARANTEES`].
+/// The files that `generate --guarantee` has written, in the order of [`GUARANTEES`].
 const FILES: [&str; 3] = [
     include_str!("../../../generated/replication.trace"),
     include_str!("../../../generated/failover.trace"),
     include_str!("../../../generated/read-your-writes.trace"),
 ];
 
-/// Begins each test in such a file. The test's name follows.
+/// The text that begins each test in those files. The test's name follows it.
 const HEADING: &str = "Test ";
 
 pub struct Test {
-    /// Such as `failover::leader_crashes_during_flush`.
+    /// The test's name, such as `failover::leader_crashes_during_flush`.
     pub name: String,
     pub case: Case,
 }
 
 pub enum Case {
-    /// A trace on `Lockstep`, first plain and then with server steps. If it has a reason to be skipped, no
-    /// test takes it on whole servers.
+    /// A trace on `Lockstep`, first plain and then with server steps. If there is a `SkipReason`, no test
+    /// replays the trace on whole servers.
     Lockstep(Trace, Option<SkipReason>),
     ServerSteps(Schedule),
     Servers(ServerTrace),
     /// Traces of the model of a Redis connection, on a router's Redis port.
     RedisPort(Selection),
-    /// A script of faults for whole servers, which is no trace of the main model.
+    /// A script of faults for whole servers. It is not a trace of the main model.
     Drill(Drill),
-    /// The model no longer has the test's trace.
+    /// The model can no longer take the test's trace.
     Outdated(anyhow::Error),
 }
 
@@ -158,7 +158,7 @@ fn check_script(name: &str, trace: &Trace) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The ways in which `trace` is replayed, each with the end of its test's name.
+/// Returns the ways in which `trace` is replayed, each with the suffix of its test's name.
 fn cases_of(trace: Trace) -> anyhow::Result<Vec<(&'static str, Case)>> {
     let cluster = trace.cluster()?;
     let skip_reason = skip_reason_of_trace(&cluster, &trace.steps)?;
@@ -175,7 +175,8 @@ fn cases_of(trace: Trace) -> anyhow::Result<Vec<(&'static str, Case)>> {
     Ok(cases)
 }
 
-/// The failure of a test whose nodes ran on `engine`. CI systems show only its first line, so that has the cause.
+/// Returns the error of a test whose nodes ran on `engine`. The cause is in the first line, because CI
+/// systems show only that line.
 fn diverged(engine: &str, divergence: &Divergence) -> anyhow::Error {
     let Divergence {
         step,
@@ -190,7 +191,7 @@ fn diverged(engine: &str, divergence: &Divergence) -> anyhow::Error {
     anyhow!("{cause}\nThat is where {engine} diverges from the model, in step {step}: {action}")
 }
 
-/// A test's name, made of words.
+/// Builds a test's name: turns each of `parts` into `snake_case`, and joins them with `::`.
 fn name(parts: &[&str]) -> String {
     let identifier = |part: &&str| {
         let part = part.replace('\'', "").to_lowercase();
@@ -201,8 +202,8 @@ fn name(parts: &[&str]) -> String {
 }
 
 impl Test {
-    /// Runs the test, with its nodes below `data_dir`. If this process has replayed the same trace in the same way, and it
-    /// has passed, the test passes without further coverage.
+    /// Runs the test, with its nodes below `data_dir`. If the same replay of the same trace has already
+    /// passed in this process, the test passes at once, and adds no coverage.
     pub fn run(&self, data_dir: &Path) -> anyhow::Result<Coverage> {
         let description = match &self.case {
             Case::Lockstep(trace, _) => {

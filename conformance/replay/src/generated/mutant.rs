@@ -13,10 +13,10 @@ use std::mem::discriminant;
 /// A search leaves out the deliveries that the correct protocol ignores. These bounds bring them back.
 const ALL_DELIVERIES: &str = "skip_no_op_deliveries=false,drop_dead_messages=false";
 
-/// With these bounds, a question that changes nothing is a step, such as a read with a token.
+/// With these bounds, a query that changes nothing, such as a read with a token, is a step of the model.
 const QUESTIONS: &str = "no_ops=true";
 
-/// Among so many states after the counterexample, a step with the bug is looked for.
+/// The most states after the counterexample that are searched for a step that shows the bug.
 const STATES_MAX: usize = 20_000;
 
 /// The correct protocol and a mutant, in the same scope.
@@ -25,7 +25,7 @@ pub(super) struct Contrast {
     wrong: Cluster,
 }
 
-/// The test for `mutant`, in the smallest scope that has its steps.
+/// Returns the trace that tests for `mutant`, in the smallest scope that allows its steps.
 pub(super) fn trace(mutant: &Mutant, counterexample: &Trace) -> anyhow::Result<Trace> {
     let own = scopes::by_name(&counterexample.scope)?;
     let scope = |bounds: &str| scopes::with(own, bounds).map(|it| it.name);
@@ -61,8 +61,9 @@ impl Contrast {
         })
     }
 
-    /// Whether a replay of `steps` tells the two apart. It also asks for the fate of each log's last entry, which is no step of
-    /// the model unless a client has written that entry.
+    /// Whether a replay of `steps` tells the mutant from the correct protocol. A replay also asks for the
+    /// fate of each log's last entry. That query is not a step of the model, unless a client has written the
+    /// entry.
     pub fn is_shown_by(&self, steps: &[Action]) -> bool {
         let (_, end) = self.follow(steps);
         let nodes = || end.all().map(|replica| replica.node());
@@ -104,7 +105,8 @@ impl Contrast {
             let in_flight = state.network().envelopes().map(|envelope| envelope.msg.clone());
             Vec::from_iter(in_flight.filter(|msg| matches!(msg, Msg::Request(_))))
         };
-        let (one, other) = (&correct.state, &wrong.state);
+        let one = &correct.state;
+        let other = &wrong.state;
         effects != correct.effects[..]
             || one
                 .all()
@@ -115,8 +117,8 @@ impl Contrast {
             || requests(one) != requests(other)
     }
 
-    /// What the correct protocol takes of `steps`, and where that leads. Where the bug has changed a message, the correct
-    /// one is delivered.
+    /// Returns those of `steps` that the correct protocol can take, and the state that they lead to. If the
+    /// bug has changed a message, the correct message is delivered instead.
     fn follow(&self, steps: &[Action]) -> (Vec<Action>, State) {
         let mut state = self.correct.initial();
         let mut taken = Vec::new();
@@ -133,7 +135,7 @@ impl Contrast {
         (taken, state)
     }
 
-    /// The shortest path from `start` that whole servers can take, and whose last step has the bug.
+    /// Returns the shortest path from `start` that whole servers can take, and whose last step shows the bug.
     fn path_to_difference(&self, start: State) -> Option<Vec<Action>> {
         let mut seen = HashSet::from([start.digest()]);
         let mut open = VecDeque::from([(start, Vec::new())]);
@@ -162,7 +164,7 @@ impl Contrast {
     }
 }
 
-/// Whether both steps deliver the same kind of message on the same way.
+/// Whether both steps deliver the same kind of message, from the same sender to the same receiver.
 fn is_alike(one: &Action, other: &Action) -> bool {
     let outline = |action: &Action| match action {
         Action::Deliver {

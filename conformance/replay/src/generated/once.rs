@@ -1,4 +1,5 @@
-//! Several names may have the same trace, within a guarantee or across them. A process replays that trace once.
+//! Replays each trace once in a process. Several tests may have the same trace, within a guarantee or across
+//! guarantees.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -6,7 +7,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 /// Whether each replay has passed, by its description.
 static HAS_PASSED: Mutex<BTreeMap<String, Arc<Mutex<bool>>>> = Mutex::new(BTreeMap::new());
 
-/// Calls `replay`, unless the same one has passed. A failure is repeated, so that each of its names reports it in full.
+/// Calls `replay`, unless a replay with the same `description` has passed. A failed replay runs again, so
+/// that each of its tests reports the failure in full.
 pub(super) fn unless_passed<T: Default>(
     description: String,
     replay: impl FnOnce() -> anyhow::Result<T>,

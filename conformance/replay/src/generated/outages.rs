@@ -30,7 +30,7 @@ enum Goal {
     Fault(FaultKind),
     Work(Work),
     Load(Load),
-    /// The other goals are those of outages that do not last.
+    /// This goal and the next are for lasting outages. The goals above are for outages that end.
     LastingFaultAndWork(FaultKind, Work),
     LastingFaultAndTimeouts(FaultKind, u32),
 }
@@ -47,7 +47,8 @@ fn goals(outage: &Outage) -> Vec<Goal> {
             Goal::Load(load),
         ];
     };
-    // Each kind of work reads the tables, needs space, and leaves the followers' logs apart in its own way.
+    // These faults depend on the work. Each kind of work reads the tables, uses space and lets the followers'
+    // logs differ in its own way.
     let depends_on_work = kind.fails_reads() || matches!(kind, FaultKind::FullDisk | FaultKind::OnlySends);
     let with_work = depends_on_work.then_some(Goal::LastingFaultAndWork(kind, work));
     with_work
@@ -56,7 +57,8 @@ fn goals(outage: &Outage) -> Vec<Goal> {
         .collect()
 }
 
-/// Whether the main job covers `goal`. It has every value of each dimension, and the pairs whose two sides meet in the same code.
+/// Whether the main job covers `goal`. The main job covers every fault, kind of work and load, and those
+/// pairs whose two parts meet in the same code.
 fn is_in_main_job(goal: Goal) -> bool {
     use FaultKind::*;
     use Work::{
@@ -81,7 +83,7 @@ fn is_in_main_job(goal: Goal) -> bool {
         Goal::FaultAndWork(kind, Congestion) => kind == Kill,
         // This fault loses acknowledged writes, which every kind of client must report.
         Goal::FaultAndLoad(CutFromPeers, load) => !matches!(load, Load::Deletes | Load::LargeValues),
-        // These make clients retry, and give up.
+        // These faults make clients retry, and give up.
         Goal::FaultAndLoad(ConnectionReset | LostQuorum, load) => {
             matches!(load, Load::Transactions | Load::Pipelines)
         }
@@ -100,7 +102,7 @@ fn is_in_main_job(goal: Goal) -> bool {
         Goal::LastingFaultAndWork(FullDisk, work) => work == Flush,
         // The follower that times out first may lack the log to win.
         Goal::LastingFaultAndWork(OnlySends, work) => work == SnapshotTransfer,
-        // Only clients meet the fault of an idle node.
+        // On an idle node, only client requests run into the fault.
         Goal::LastingFaultAndWork(kind, work) => {
             kind == UnreadableTable && matches!(work, Idleness | SnapshotTransfer)
         }
@@ -114,15 +116,15 @@ fn is_in_main_job(goal: Goal) -> bool {
                 | OnlyReceives
                 | DeadConnections
         ),
-        // A node must find out about these by a timeout of its own, before an election can begin.
+        // A node must notice these faults by a timeout of its own, before an election can begin.
         Goal::LastingFaultAndTimeouts(kind, 10) => kind == HungDisk,
         Goal::LastingFaultAndTimeouts(kind, _) => matches!(kind, CrawlingSyncs | OnlySends),
         Goal::Fault(_) | Goal::Work(_) | Goal::Load(_) => true,
     }
 }
 
-/// Adds outages to `chosen` until they cover every feasible goal that `is_wanted`. Each covers as many open goals as
-/// possible, and otherwise has what is rarest so far.
+/// Adds outages to `chosen` until they cover every feasible goal that `is_wanted`. Each added outage covers
+/// as many open goals as possible. Ties go to the work and load that are rarest so far.
 fn cover(mut chosen: Vec<Outage>, is_wanted: fn(Goal) -> bool) -> Vec<Outage> {
     let mut candidates: BTreeMap<Goal, Vec<Outage>> = BTreeMap::new();
     for outage in Outage::all() {
@@ -143,7 +145,7 @@ fn cover(mut chosen: Vec<Outage>, is_wanted: fn(Goal) -> bool) -> Vec<Outage> {
             let same_work = chosen.iter().filter(|it| it.work == outage.work).count();
             let same_load = chosen.iter().filter(|it| it.load == outage.load).count();
             let is_repeated = covered.contains(&Goal::WorkAndLoad(outage.work, outage.load));
-            // The random clients cost less, and meet the work more often.
+            // Prefer random clients to scripted ones: they cost less, and overlap with the work more often.
             (
                 Reverse(pairs.count()),
                 outage.load.follows_trace(),
@@ -161,7 +163,7 @@ fn of_main_job() -> Vec<Outage> {
     cover(Vec::new(), is_in_main_job)
 }
 
-/// The guarantee that is most at stake.
+/// Returns the guarantee that `outage` puts most at risk.
 fn guarantee_of(outage: &Outage) -> &'static str {
     match outage.work {
         _ if outage.timeouts.is_some() => "failover",
@@ -175,7 +177,8 @@ fn name_of(outage: &Outage) -> String {
     name(&[guarantee_of(outage), "outage", &outage.to_string(), "on servers"])
 }
 
-/// The outage's name decides its seed and its walk, so a test stays the same when the selection changes.
+/// Returns the test for `outage`. The outage's name decides its seed and its walk, so a test stays the same
+/// when the selection changes.
 fn test(outage: &Outage) -> Test {
     let seed = crc32c::crc32c(outage.to_string().as_bytes());
     let mut trace = if outage.load.follows_trace() {
@@ -209,7 +212,8 @@ pub(super) fn tests(guarantee: &str) -> Vec<Test> {
         .collect()
 }
 
-/// Outages that cover every feasible pair, as far as they have `filter` in their names.
+/// Selects outages that cover every feasible pair, and returns the tests of those with `filter` in their
+/// names.
 pub fn all_pairs(filter: &str) -> Vec<Test> {
     let outages = cover(of_main_job(), |_| true);
     outages

@@ -1,6 +1,7 @@
-//! A stored test as a golden script: its steps, and as comments what must come of each.
+//! A stored test as a golden script: its steps, each with its expected results as comments.
 //!
-//! Model and nodes share the protocol's code, so a change there changes both sides of a replay. The script does not change.
+//! The model and the nodes share the protocol's code, so a change to that code changes both sides of a
+//! replay. The script catches such a change, because it stays the same.
 
 use anyhow::bail;
 use katakv_core::Effect;
@@ -8,7 +9,8 @@ use katakv_model_actors::words::records::record_text;
 use katakv_model_trace::{Claimed, Trace};
 use std::iter;
 
-/// The steps of `trace` with their results, records, messages and replies, and the logs before and after them.
+/// Returns the script of `trace`: its steps with their results, records, messages and replies, and the logs
+/// before and after them.
 pub(super) fn of(trace: &Trace) -> anyhow::Result<String> {
     let cluster = trace.cluster()?;
     let mut effects = vec![Vec::new()];
@@ -29,7 +31,7 @@ fn describe(effect: &Effect) -> Option<String> {
     }
 }
 
-/// Fails at the first line of the `stored` script that `trace` does not lead to.
+/// Compares the script of `trace` with the `stored` one, and fails at the first line that differs.
 pub(super) fn check(stored: &str, trace: &Trace) -> anyhow::Result<()> {
     let actual = of(trace)?;
     let mut step = "the start";
@@ -46,7 +48,7 @@ pub(super) fn check(stored: &str, trace: &Trace) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The lines below the head of a script, which are indented.
+/// Returns the indented lines below a script's header, and then a marker for the end.
 fn lines(script: &str) -> impl Iterator<Item = &str> {
     let body = script.lines().filter(|line| line.starts_with(' '));
     body.map(str::trim).chain(iter::once("the end of the script"))

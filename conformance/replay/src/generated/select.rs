@@ -53,7 +53,7 @@ const FOR_BRANCHES: [(&str, &[&str]); 3] = [
     ),
 ];
 
-/// After so many states, a search gives up that need not succeed.
+/// The number of states after which a search gives up, if it is allowed to find nothing.
 const STATES_MAX: usize = 100_000;
 
 /// A trace, and why it was selected.
@@ -153,7 +153,7 @@ fn counterexample(mutant: &'static Mutant) -> Option<Trace> {
 
 /// Adds a trace for each branch that `scope` takes, and that no `selected` trace does.
 fn add_branches(guarantee: &Guarantee, scope: &str, selected: &mut Vec<Selected>) -> anyhow::Result<()> {
-    // Many branches only ignore a message.
+    // Include the deliveries without effect, because many branches only ignore a message.
     let joint = if scope.contains(" with ") { "," } else { " with " };
     let mut scope = scopes::by_name(&format!("{scope}{joint}skip_no_op_deliveries=false"))?;
     scope.stop.states_max = STATES_MAX;
@@ -200,7 +200,7 @@ fn path(cluster: Cluster, goal: Goal) -> Option<Vec<Action>> {
     }
 }
 
-/// The part of `cluster` that whole servers can take.
+/// Restricts `cluster` to the steps that whole servers can take.
 fn for_servers(mut cluster: Cluster) -> Cluster {
     struct ServersCanFollow;
 
@@ -215,12 +215,12 @@ fn for_servers(mut cluster: Cluster) -> Cluster {
     cluster
 }
 
-/// Flags the state after a step that takes any branch but these. The model computes each step of a replica once, so the
-/// recorder sees only the first occurrence. That is the one on the shortest path.
+/// Flags the state after a step that takes a branch outside the given set. The model computes each step of a
+/// replica once, so the recorder sees only its first occurrence, which is the one on the shortest path.
 struct OtherBranch(&'static Recorder, BTreeSet<Branch>);
 
 impl Watcher for OtherBranch {
-    /// The setup tries steps that it does not take.
+    /// Discards the branches that were recorded so far, because the setup tries steps that it does not take.
     fn begins(&self, _: &Cluster, _: &mut State, _: Arrival<'_>) {
         self.0.take();
     }

@@ -1,4 +1,4 @@
-//! Tests from long walks through the model. A walk needs no search, so no file keeps them.
+//! Generates tests from long walks through the model. A walk needs no search, so no file stores these tests.
 
 use super::{Case, Test, name};
 use crate::interleaved::{Inserted, Schedule, WALKS, WORKLOADS, may_flush, walk};
@@ -35,7 +35,7 @@ const AFTERWARDS: [&[ServerStep]; 3] = [
 struct Fault {
     guarantee: &'static str,
     name: &'static str,
-    /// Gets the step, and its node before and after it.
+    /// Whether a step is this fault, given the step and its node's state before and after it.
     is: fn(&Action, &MemNode, &MemNode) -> bool,
 }
 
@@ -64,7 +64,7 @@ const FAULTS: [Fault; 4] = [
     },
 ];
 
-/// In so many walks each fault is looked for.
+/// How many walks are searched for each fault.
 const WALKS_SEARCHED: u64 = 1_000;
 
 pub fn tests(guarantee: &str) -> Vec<Test> {
@@ -103,7 +103,8 @@ pub fn tests(guarantee: &str) -> Vec<Test> {
 }
 
 impl Fault {
-    /// The index of the step at which this fault hits a node with unflushed changes, and `trace` until that node has synced its log.
+    /// Finds the first step of `trace` at which this fault hits a node with unflushed changes. Returns the
+    /// trace up to where that node has synced its log, and the index of that step.
     fn hit_in(&self, mut trace: Trace) -> Option<(Trace, usize)> {
         let states = trace.replay(&trace.cluster().ok()?).ok()?;
         let at = (0..trace.steps.len()).find(|at| {
@@ -122,7 +123,8 @@ impl Fault {
     }
 }
 
-/// The node of the step with index `at` begins `work` just before that step. A copy of its disk must recover at that moment.
+/// Returns a schedule in which the step with index `at` interrupts `work`, which the step's node begins just
+/// before. A copy of that node's disk must be able to recover at that moment.
 fn interrupted(work: &[&[ServerStep]], trace: Trace, at: usize) -> anyhow::Result<Schedule> {
     let node = trace.steps[at].node();
     let inserted = |after, steps: &[&[ServerStep]]| {

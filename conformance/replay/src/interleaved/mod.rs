@@ -34,7 +34,7 @@ use katakv_platform::Mechanism;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-/// How many long walks the main job and the replay of a guarantee take at least.
+/// The fewest long walks that the main job takes, and that the replay of a guarantee takes.
 pub const WALKS: u64 = 40;
 
 /// Replays `schedule` on new nodes in `data_dir`, and returns the mechanisms that they have reached. `number`

@@ -12,7 +12,8 @@ use rand::{RngExt, SeedableRng};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// As JSON, a schedule is a trace with three more keys. So every command that reads traces opens it.
+/// A trace with server steps. As JSON, a schedule is a trace with three more keys, so every command that
+/// reads traces can open it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Schedule {
     #[serde(flatten, deserialize_with = "crate::flattened::deserialize")]
@@ -88,8 +89,9 @@ impl Schedule {
     }
 }
 
-/// How likely each further burst is after a step from `before` to `after`. Background work has the most to get
-/// wrong right after the store has changed, and the rarest changes get the most bursts.
+/// Returns the probability of each further burst of server steps, after a step from `before` to `after`.
+/// Background work has the most to get wrong right after the store has changed, and the rarest changes get
+/// the most bursts.
 fn burst_probability(before: &MemNode, after: &MemNode, is_lazy: bool) -> f64 {
     let has_installed = after.log().compacted().index > before.applied().index;
     let has_quarantined = before.store().in_quarantine() != after.store().in_quarantine();
@@ -102,7 +104,7 @@ fn burst_probability(before: &MemNode, after: &MemNode, is_lazy: bool) -> f64 {
     }
 }
 
-/// A few server steps in a row. Single steps alone would seldom complete a flush or a purge.
+/// Chooses a burst: a few server steps in a row. Single steps alone would seldom complete a flush or a purge.
 fn burst(random: &mut StdRng) -> Vec<ServerStep> {
     use ServerStep::{BrokenTransfer, Checkpoint, Log, Merge, PowerFailure, Read, Store};
     let workers = if random.random() { [0, 1] } else { [1, 0] };
@@ -126,8 +128,9 @@ fn burst(random: &mut StdRng) -> Vec<ServerStep> {
     chosen.expect("the weights are positive").1.to_vec()
 }
 
-/// How many of `steps` can happen by power failures alone. The model also loses synced data: a whole disk, or a
-/// store that an earlier crash has kept. Only the plain replay takes such a step, by editing the files.
+/// Returns the length of the prefix of `steps` whose faults are only power failures. The model also loses
+/// synced data: a whole disk, or a store that an earlier crash has kept. Only the plain replay takes such a
+/// step, by editing the files.
 pub(super) fn realizable(steps: &[Action]) -> usize {
     let mut kept = BTreeSet::new();
     let is_realizable = |action: &&Action| {

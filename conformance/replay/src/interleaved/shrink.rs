@@ -53,7 +53,7 @@ pub fn shrink(schedule: &Schedule, divergence: Box<Divergence>, data_dir: &Path)
     shortest
 }
 
-/// `whole` with only the model steps at the positions `kept`, as far as they are still possible.
+/// Returns `whole` with only the model steps at the positions `kept`, as far as they are still possible.
 fn with_model_steps(whole: &Schedule, mut kept: Vec<usize>) -> Option<Schedule> {
     let mut schedule = whole.clone();
     schedule.trace.steps = kept.iter().map(|at| whole.trace.steps[*at].clone()).collect();

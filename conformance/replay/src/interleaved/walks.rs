@@ -11,7 +11,7 @@ use rand::{RngExt, SeedableRng};
 
 const BOUNDS: &str = "epochs=9,heartbeats=20,compactions=12,crashes=4,push_commit=true,quarantine=true";
 
-/// The walks take these in turn: what they show, and their bounds.
+/// The workloads that the walks use in turn, each with its name and its bounds.
 pub const WORKLOADS: [(&str, &str); 4] = [
     ("deletes", "start=Leading,writes=8,deletes=true,disks=Immediate"),
     (
@@ -27,10 +27,10 @@ pub const WORKLOADS: [(&str, &str); 4] = [
 
 const STEPS: usize = 120;
 
-/// After so many steps on average, another replica becomes the one that receives no messages.
+/// The average number of steps after which a walk chooses again which replica is cut off.
 const PHASE_STEPS: u32 = 16;
 
-/// The walk that `number` decides.
+/// Returns a random walk. `number` is its seed, and chooses its workload.
 pub fn walk(number: u64) -> Trace {
     let (_, workload) = WORKLOADS[number as usize % WORKLOADS.len()];
     walk_in(&format!("base with {BOUNDS},{workload}"), number, |steps, _| {
@@ -38,7 +38,8 @@ pub fn walk(number: u64) -> Trace {
     })
 }
 
-/// A walk through `scope`. `allows` gets the steps so far, and the state before the last of them.
+/// Returns a random walk through `scope`, with the seed `number`. The walk takes a step only if `allows`
+/// accepts it. `allows` gets the steps including the new one, and the state before that step.
 pub fn walk_in(scope: &str, number: u64, allows: fn(&[Action], &State) -> bool) -> Trace {
     let scope = scopes::by_name(scope).expect("the bounds are valid");
     let cluster = Cluster::new(scope, &Correct);
@@ -71,7 +72,8 @@ pub fn walk_in(scope: &str, number: u64, allows: fn(&[Action], &State) -> bool) 
     Trace::new(scope.name, None, steps)
 }
 
-/// With equal weights, a walk would spend its crashes and elections before anything is committed.
+/// Returns the relative probability of `action`. With equal weights, a walk would spend its crashes and
+/// elections before anything is committed.
 fn weight(action: &Action, state: &State, cut_off: NodeId) -> u32 {
     let mut connected = state
         .all()

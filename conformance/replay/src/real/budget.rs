@@ -1,16 +1,17 @@
-//! How often the scope still allows each step. Counted from the steps that real nodes have taken; the model's
-//! own count is not used.
+//! Counts how often the scope still allows each step. The count comes from the steps that the real nodes have
+//! taken, and not from the model's own count.
 
-use super::node::place;
+use super::node::node_index;
 use katakv_core::{AckLevel, Correct, Epoch, Message, NodeId, REPLICAS, Timer};
 use katakv_model_actors::{Action, ControlInput, DynRules, MemNode, Scope, Start};
 
 #[derive(Clone)]
 pub struct Budget {
     scope: Scope,
-    /// The scope with what is left of each bound.
+    /// A copy of the scope, in which each bound is reduced by what was spent.
     pub left: Scope,
-    /// Whether anything has counted towards `pre_votes`. If not, a learner that asks gets one timeout even with a bound of 0.
+    /// Whether any timeout has counted towards `pre_votes`. Until then, a learner that sends pre-votes gets
+    /// one timeout even with a bound of 0.
     has_asked: bool,
     clocks_ms: [u64; 2 * REPLICAS],
     /// The model's rules. Under a mutant that acts on stale messages, the model keeps those messages.
@@ -40,7 +41,7 @@ impl Budget {
         *self = Budget::new(self.scope);
     }
 
-    /// `replica` is about to take the step.
+    /// Charges `action` to its bound. `replica` is the state of its node before the step.
     pub fn spend(&mut self, action: &Action, replica: &MemNode) {
         let asks = self.scope.limits.pre_vote || self.only_asks(replica) || asks_as_learner(replica);
         let left = &mut self.left;
@@ -64,17 +65,17 @@ impl Budget {
             Action::Compact { .. } => (&mut left.compactions, 1),
             Action::Lose { .. } => (&mut left.losses.0, 1),
             Action::Tick { node } => {
-                self.clocks_ms[place(*node)] += 1;
+                self.clocks_ms[node_index(*node)] += 1;
                 (&mut left.ticks, 1)
             }
             Action::Expire { .. } => (&mut left.expiries, 1),
-            // Without a bound, or the client's.
+            // The other steps have no bound, or count towards the client's.
             _ => return,
         };
         *bound = bound.saturating_sub(spent);
     }
 
-    /// Whether it may not campaign, and at most asks if it is still a member.
+    /// Whether `replica` may not campaign, and at most asks whether it is still a member.
     fn only_asks(&self, replica: &MemNode) -> bool {
         self.scope.moves > 0 && !(replica.membership().is_voter() && replica.members().counts(replica.id()))
     }
@@ -103,7 +104,7 @@ impl Budget {
         epoch.0 < self.scope.epochs
     }
 
-    /// The levels of writes. None, if the scope has only idempotent writes.
+    /// The levels at which clients may write. The result is empty if the scope has only idempotent writes.
     pub fn levels(&self) -> &'static [AckLevel] {
         match self.scope.start {
             Start::Registered => &[],
@@ -112,12 +113,14 @@ impl Budget {
     }
 
     pub fn clock_ms(&self, node: NodeId) -> u64 {
-        self.clocks_ms[place(node)]
+        self.clocks_ms[node_index(node)]
     }
 
-    /// Whether the model drops a message to a replica whose disk is in `epoch`. Not while a disk may still be lost: a
-    /// rebuilt replica accepts it again. A removed replica gets an answer in any epoch, and an empty learner
-    /// gives one.
+    /// Whether the model drops `message` as outdated, given that the receiver `to` has synced `epoch`.
+    ///
+    /// The model drops nothing while a disk may still be lost, because a rebuilt replica accepts old messages
+    /// again. It also keeps the messages that are answered in any epoch: a removed replica gets an answer,
+    /// and an empty learner gives one.
     pub fn drops(&self, message: &Message, to: &MemNode, epoch: Epoch) -> bool {
         let is_answered = match message {
             Message::PreVote { .. } | Message::RequestVote { .. } => self.scope.moves > 0,

@@ -8,7 +8,7 @@ use super::enabled_steps::EnabledSteps;
 use super::mismatch::Mismatch;
 use super::mistake::answer_as;
 use super::network::SimulatedNetwork;
-use super::node::{NodeError, RealNode, place};
+use super::node::{NodeError, RealNode, node_index};
 use super::program::Host;
 use super::snapshots;
 use katakv_codec as codec;
@@ -26,7 +26,7 @@ use std::fs;
 use std::path::Path;
 
 pub struct RealCluster {
-    /// See [`place`].
+    /// The real nodes, indexed by [`node_index`].
     nodes: Vec<RealNode>,
     /// For each node, the model's replica before its first start.
     unstarted: Vec<Replica>,
@@ -34,7 +34,7 @@ pub struct RealCluster {
     partition: Partition,
     network: SimulatedNetwork,
     enabled_steps: EnabledSteps,
-    /// A node has lost its disk, and with it all partitions.
+    /// Whether a node has lost its disk, and with it all partitions.
     has_lost_disk: bool,
     /// How many later traces share the first trace's steps up to its last crash: see `cluster/fork.rs`.
     siblings: u8,
@@ -42,7 +42,7 @@ pub struct RealCluster {
 }
 
 impl RealCluster {
-    /// Three nodes with empty directories below `data_dir`. What is there is removed.
+    /// Starts three nodes with empty directories below `data_dir`. Removes whatever `data_dir` holds.
     pub fn new(data_dir: &Path, scope: Scope) -> Result<RealCluster, NodeError> {
         RealCluster::of(None, data_dir, &Cluster::new(scope, &Correct), 0)
     }
@@ -86,7 +86,7 @@ impl RealCluster {
         Ok(real)
     }
 
-    /// Brings the replicas of an unused partition to where the model's begin.
+    /// Brings the replicas of an unused partition into the state in which the model's replicas begin.
     fn begin(&mut self) -> Result<(), NodeError> {
         for (node, unstarted) in self.nodes.iter_mut().zip(&self.unstarted) {
             node.first_start(self.partition, unstarted)?;
@@ -94,14 +94,14 @@ impl RealCluster {
         Ok(())
     }
 
-    /// From now on the nodes make this mutant's mistake.
+    /// Makes the nodes run the mutant `mistake` from now on.
     pub fn build_in(&mut self, mistake: &'static DynRules) {
         for node in &mut self.nodes {
             node.mistake = Some(mistake);
         }
     }
 
-    /// Continues with the next partition. `false` if no unused one is left.
+    /// Continues with the next partition. Returns `false` if no unused one is left.
     pub fn next_partition(&mut self) -> Result<bool, NodeError> {
         for node in &mut self.nodes {
             node.finish_trace()?;
@@ -157,21 +157,22 @@ impl RealCluster {
         }
         self.execute(cluster, action, expected)?;
         let id = action.node();
-        self.nodes[place(id)].assume(expected.state.replica(id).node());
+        self.nodes[node_index(id)].assume(expected.state.replica(id).node());
         self.enabled_steps.drop_stale(&self.nodes, &mut self.network);
         Ok(())
     }
 
     /// Takes a step on its node, and compares the effects.
     fn execute(&mut self, cluster: &Cluster, action: &Action, expected: &Transition) -> Result<(), Mismatch> {
-        let (id, partition) = (action.node(), self.partition);
+        let id = action.node();
+        let partition = self.partition;
         let mut effects = match action {
             Action::Crash { keep, store, .. } => {
-                self.nodes[place(id)].crash(partition, usize::from(*keep), *store)?;
+                self.nodes[node_index(id)].crash(partition, usize::from(*keep), *store)?;
                 self.restarted(id, &expected.state)?
             }
             Action::Lose { loss, .. } => {
-                let node = &mut self.nodes[place(id)];
+                let node = &mut self.nodes[node_index(id)];
                 match loss {
                     Loss::Latest(records) => {
                         if *expected.state.replica(id).flushed() == Default::default() {
@@ -194,7 +195,7 @@ impl RealCluster {
                 let message = self.receive(*from, *to, message)?;
                 self.input(id, Input::Receive { from: *from, message })?
             }
-            // The clocks are the model's. A node learns the time when it is to expire keys.
+            // Only the model has clocks. A node learns the time from the input that tells it to expire keys.
             Action::Tick { .. } => Vec::new(),
             _ => {
                 let input = expected
@@ -206,43 +207,43 @@ impl RealCluster {
             }
         };
         while cluster.scope.disks == Disks::Immediate
-            && let records @ 1.. = self.nodes[place(id)].records.unsynced()
+            && let records @ 1.. = self.nodes[node_index(id)].records.unsynced()
         {
             effects.extend(self.input(id, Input::Synced(records as u32))?);
         }
-        let mistake = self.nodes[place(id)].mistake;
+        let mistake = self.nodes[node_index(id)].mistake;
         self.network
             .drop_refused(mistake.map_or(&Correct, |mistake| mistake.rules()));
         self.enabled_steps
-            .step_taken(action, self.nodes[place(id)].replica(), &effects);
+            .step_taken(action, self.nodes[node_index(id)].replica(), &effects);
         same_effects(id, &expected.effects[..], &effects[..])
     }
 
-    /// A node has restarted, and connects to its peers. Returns the effects.
+    /// Gives a restarted node its first inputs, and connects it to its peers. Returns the effects.
     fn restarted(&mut self, id: NodeId, model: &State) -> Result<Vec<Effect>, Mismatch> {
         self.network.break_connections_to(id);
-        let config = *self.nodes[place(id)].replica().config();
+        let config = *self.nodes[node_index(id)].replica().config();
         let mut effects = vec![Effect::Arm(Timer::Election)];
         // The model chooses what a server draws at random.
-        let started = self.nodes[place(id)].read(self.partition)?;
+        let started = self.nodes[node_index(id)].read(self.partition)?;
         for input in model.replica(id).first_inputs(started) {
             effects.extend(self.input(id, Input::Start(input))?);
         }
         if config.limits.recall_attempts > 0 {
             self.network.restart(id);
-            for peer in self.nodes[place(id)].read(self.partition)?.peers() {
+            for peer in self.nodes[node_index(id)].read(self.partition)?.peers() {
                 effects.extend(self.input(id, Input::Connected { peer })?);
             }
         }
         Ok(effects)
     }
 
-    /// Takes from the model which faults may come in `state`.
+    /// Takes from the model which faults may happen in `state`.
     pub fn assume(&mut self, cluster: &Cluster, state: &State) {
         self.enabled_steps.assume(cluster, state);
     }
 
-    /// Compares which steps are possible next: `enabled` are the model's.
+    /// Compares the steps that the real nodes could take next with `enabled`, the model's steps.
     pub fn compare_enabled(&mut self, enabled: &[Action]) -> Result<(), Mismatch> {
         self.enabled_steps
             .compare(&mut self.nodes, self.partition, &mut self.network, enabled)
@@ -272,7 +273,7 @@ impl RealCluster {
     /// Gives a node an input. Returns its effects in the model's terms, decoded from what it wrote and sent.
     fn input(&mut self, id: NodeId, input: Input) -> Result<Vec<Effect>, Mismatch> {
         let partition = self.partition;
-        let node = &mut self.nodes[place(id)];
+        let node = &mut self.nodes[node_index(id)];
         let mut effects = Vec::new();
         for done in node.handle(partition, input)? {
             effects.push(match done {
@@ -297,7 +298,8 @@ impl RealCluster {
         Ok(effects)
     }
 
-    /// The message that the receiver decodes. A snapshot goes into its store first, as the server does it.
+    /// Delivers `message`, and returns it as the receiver decodes it. As in the server, a snapshot first goes
+    /// into the receiver's store.
     fn receive(&mut self, from: NodeId, to: NodeId, message: &Message) -> Result<Message, Mismatch> {
         let Some(envelope) = self.network.deliver(from, to, message) else {
             let message = message.to_string();
@@ -307,15 +309,20 @@ impl RealCluster {
             return Ok(envelope.message);
         }
         let (epoch, epoch_history, pages) = snapshots::decode(envelope.frames);
-        let name = self.nodes[place(to)].stage(self.partition, &pages)?;
+        let name = self.nodes[node_index(to)].stage(self.partition, &pages)?;
         let state = SnapshotData::Stored(name);
         let snapshot = Snapshot { epoch_history, state };
         Ok(Message::Snapshot { epoch, snapshot })
     }
 }
 
-/// A stale read; a session read, the levels and the fate of each acknowledged write; and the fate of the last
-/// entry of each log. In the model these are properties and not steps, since they change nothing.
+/// Returns the queries with which a node's answers are compared:
+///
+/// - a stale read;
+/// - for each acknowledged write, a session read and a wait for each level;
+/// - the fate of each acknowledged write, and of the last entry of each log.
+///
+/// In the model these are properties and not steps, since they change nothing.
 fn queries(cluster: &Cluster, state: &State) -> Vec<RequestBody> {
     let acks = &state.history.acks;
     let last = state.all().map(|replica| replica.node().log().last());
@@ -323,7 +330,8 @@ fn queries(cluster: &Cluster, state: &State) -> Vec<RequestBody> {
     let key = cluster.key().clone();
     let mut bodies = vec![RequestBody::StaleRead { key }];
     for ack in acks {
-        let (key, at) = (cluster.key().clone(), ack.at);
+        let key = cluster.key().clone();
+        let at = ack.at;
         bodies.push(RequestBody::Read { key, seen: at });
         let levels = [AckLevel::Leader, AckLevel::Quorum, AckLevel::All];
         bodies.extend(levels.map(|level| RequestBody::AwaitLevel { at, level }));
@@ -348,8 +356,10 @@ fn same_effects(node: NodeId, model: &[Effect], real: &[Effect]) -> Result<(), M
 /// Compares the whole replica, durable and volatile, and its armed timer.
 fn compare(real: &mut RealNode, partition: Partition, state: &State, node: NodeId) -> Result<(), Mismatch> {
     let replica = state.replica(node);
-    let (model, model_timer) = (replica.node(), Some(replica.timer()));
-    let (real_timer, real) = (real.timer(partition), real.read(partition)?);
+    let model = replica.node();
+    let model_timer = Some(replica.timer());
+    let real_timer = real.timer(partition);
+    let real = real.read(partition)?;
     if real == model && real_timer == model_timer {
         return Ok(());
     }

@@ -5,7 +5,8 @@ use std::fs::OpenOptions;
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::Path;
 
-/// What is found behind the last surviving record. A disk may write the blocks of unsynced data in any order.
+/// The garbage that a crash leaves after the last surviving record. A disk may write the blocks of unsynced
+/// data in any order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tail {
     /// Half of the oldest lost record, then zeros.
@@ -21,16 +22,17 @@ pub enum Tail {
 pub struct CrashPoint {
     /// Where the lost records begin.
     start: u64,
-    /// Their bytes.
+    /// The bytes of the lost records.
     lost: Vec<u8>,
-    /// The length of the oldest one.
+    /// The length of the oldest lost record, in bytes.
     oldest: usize,
     /// The bytes of the last surviving record, if it is in the same segment.
     last: Vec<u8>,
 }
 
 impl CrashPoint {
-    /// Reads it from `segment`, in which the lost records are, or the last surviving one.
+    /// Reads the end of the log from `segment`. That segment must hold the `lost` records, or the `last`
+    /// surviving record if none is lost.
     pub fn read(segment: &Path, last: Option<Appended>, lost: &[Appended]) -> io::Result<CrashPoint> {
         let (first, end) = match (lost, last) {
             ([first, ..], _) => (first.start, lost[lost.len() - 1].end),
@@ -59,7 +61,7 @@ impl CrashPoint {
         })
     }
 
-    /// What the lost records can have left. Nothing if there are none.
+    /// The kinds of garbage that the lost records can leave. The result is empty if no record is lost.
     pub fn partial_tails(&self) -> &'static [Tail] {
         match self.lost[..] {
             [] => &[],
@@ -73,7 +75,7 @@ impl CrashPoint {
             Tail::Torn => self.lost[..self.oldest / 2].to_vec(),
             Tail::Zeroed => {
                 let mut bytes = self.lost.clone();
-                // The first half has the length, and stays.
+                // Keep the first half of the record, which holds its length.
                 bytes[self.oldest / 2..self.oldest].fill(0);
                 bytes
             }

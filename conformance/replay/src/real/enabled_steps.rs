@@ -1,27 +1,30 @@
-//! Which steps are possible next: what the real nodes would accept is compared with what the model enables,
-//! both ways.
+//! Compares the steps that the real nodes would accept next with those that the model enables, in both
+//! directions.
 //!
 //! | step | it is possible on real nodes if |
 //! |---|---|
 //! | a message arrives | its bytes are in flight, name this partition, and the receiver would accept it |
 //! | a timer fires | it is armed, and would not only ask the peers again, unless the scope allows that |
-//! | a record is synced | one is appended and not synced |
-//! | a crash keeps 0, 1, ... records | so many are appended and not synced |
+//! | a record is synced | a record is appended and not synced |
+//! | a crash keeps 0, 1, ... records | that many records are appended and not synced |
 //! | a client writes or reads | the node serves; a condition names a version that a client has received |
 //! | a log is compacted | the store has applied more than the log has dropped |
 //! | leadership is transferred, or a move is asked for | the node leads |
 //! | keys expire | the node leads, and its store says that some are due |
 //! | a disk is lost | a damaged record is not the last one |
-//! | a disk goes back | it has so many records |
+//! | a disk rolls back | the disk has enough synced records |
 //!
-//! `budget.rs` has the scope's part: how often each may happen. Three things are taken from the model: which faults are assumed not to happen, what clients,
-//! the operator and the router do, such as which idempotent write is sent, and inputs that must change nothing. Their effects are
-//! compared.
+//! `budget.rs` counts how often the scope still allows each step. Three things are taken from the model, and
+//! only their effects are compared:
+//!
+//! - which faults are assumed not to happen;
+//! - what the clients, the operator and the router do, such as which idempotent write is sent;
+//! - the inputs that must change nothing.
 
 use super::budget::Budget;
 use super::mismatch::Mismatch;
 use super::network::{Envelope, SimulatedNetwork};
-use super::node::{NodeError, RealNode, place};
+use super::node::{NodeError, RealNode, node_index};
 use katakv_core::{
     Correct, Effect, EntryId, Log, Message, NodeId, Partition, Reply, Snapshot, SnapshotData, StartFact,
     Store, Timer,
@@ -33,9 +36,9 @@ pub struct EnabledSteps {
     budget: Budget,
     /// The entries whose ids clients have received.
     acknowledged: Vec<EntryId>,
-    /// The faults that would be beyond the assumptions now.
-    beyond: Vec<Action>,
-    /// Reused from step to step.
+    /// The faults that the model assumes not to happen in the current state.
+    excluded_faults: Vec<Action>,
+    /// A buffer for the steps that the real nodes would accept. It is kept to reuse its allocation.
     real_steps: Vec<Action>,
 }
 
@@ -44,16 +47,16 @@ impl EnabledSteps {
         EnabledSteps {
             budget: Budget::new(scope),
             acknowledged: Vec::new(),
-            beyond: Vec::new(),
+            excluded_faults: Vec::new(),
             real_steps: Vec::new(),
         }
     }
 
-    /// A new trace begins.
+    /// Resets the state for a new trace.
     pub fn reset(&mut self) {
         self.budget.reset();
         self.acknowledged.clear();
-        self.beyond.clear();
+        self.excluded_faults.clear();
     }
 
     pub fn step_taken(&mut self, action: &Action, before: &MemNode, effects: &[Effect]) {
@@ -68,10 +71,11 @@ impl EnabledSteps {
             }));
     }
 
-    /// Which faults may overlap, and how far a disk may go back, is an assumption, and nothing that a node can show. So it is taken from the model.
+    /// Takes from the model which faults cannot happen in `state`. Which faults may overlap, and how far a
+    /// disk may roll back, are assumptions that no node can show.
     pub fn assume(&mut self, cluster: &Cluster, state: &State) {
         self.budget.rules = cluster.rules;
-        self.beyond.clear();
+        self.excluded_faults.clear();
         for node in state.all().map(|replica| replica.node().id()) {
             let losses = cluster
                 .scope
@@ -85,7 +89,7 @@ impl EnabledSteps {
                 node,
                 timer: Timer::Election,
             }]);
-            self.beyond
+            self.excluded_faults
                 .extend(faults.filter(|fault| !cluster.assumes(state, fault)));
         }
     }
@@ -93,7 +97,7 @@ impl EnabledSteps {
     /// Drops the messages that the model drops, because their receivers would ignore them for good.
     pub fn drop_stale(&self, nodes: &[RealNode], network: &mut SimulatedNetwork) {
         network.drop_stale(|Envelope { to, message, .. }| {
-            let to = &nodes[place(*to)];
+            let to = &nodes[node_index(*to)];
             self.budget.drops(message, to.replica(), to.records.durable().1)
         });
     }
@@ -111,18 +115,19 @@ impl EnabledSteps {
         real_steps.clear();
         self.add_steps(nodes, partition, &mut real_steps);
         real_steps.retain(|step| match step {
-            Action::Crash { node, keep, .. } => !self.beyond.contains(&any_crash(*node, *keep)),
-            step => !self.beyond.contains(step),
+            Action::Crash { node, keep, .. } => !self.excluded_faults.contains(&any_crash(*node, *keep)),
+            step => !self.excluded_faults.contains(step),
         });
         add_chosen_writes(&self.budget.left, nodes, enabled, &mut real_steps);
-        let (mut only_model, mut only_real) = (Vec::new(), Vec::new());
+        let mut only_model = Vec::new();
+        let mut only_real = Vec::new();
         for envelope in network.deliverable() {
             let Envelope {
                 from, to, message, ..
             } = envelope;
             if !enabled.iter().any(|action| delivers(action, envelope)) {
                 only_real.push(format!("{from} → {to}: {message}"));
-            } else if let Some(why) = refusal(&mut nodes[place(*to)], partition, envelope)? {
+            } else if let Some(why) = refusal(&mut nodes[node_index(*to)], partition, envelope)? {
                 only_model.push(format!("{from} → {to}: {message} ({to} refuses it: {why})"));
             }
         }
@@ -139,12 +144,12 @@ impl EnabledSteps {
                 Action::Ask {
                     node,
                     input: ControlInput::Start(StartFact::Begun) | ControlInput::Start(StartFact::Successor),
-                } => nodes[place(*node)].replica().is_new(),
+                } => nodes[node_index(*node)].replica().is_new(),
                 Action::Ask {
                     node,
                     input: ControlInput::AskIfRemoved(_),
-                } => nodes[place(*node)].replica().leader().is_none(),
-                Action::Ask { node, .. } => nodes[place(*node)].replica().leader() == Some(*node),
+                } => nodes[node_index(*node)].replica().leader().is_none(),
+                Action::Ask { node, .. } => nodes[node_index(*node)].replica().leader() == Some(*node),
                 action => real_steps.contains(action),
             };
             if !is_real {
@@ -163,13 +168,15 @@ impl EnabledSteps {
         }
     }
 
-    /// Every step that the nodes would accept and the scope allows, except for messages and idempotent
-    /// writes.
+    /// Adds to `steps` every step that the nodes would accept and the scope allows, except for messages and
+    /// idempotent writes.
     fn add_steps(&self, nodes: &[RealNode], partition: Partition, steps: &mut Vec<Action>) {
-        let (budget, left) = (&self.budget, &self.budget.left);
+        let budget = &self.budget;
+        let left = &self.budget.left;
         for real in nodes {
             let replica = real.replica();
-            let (node, epoch) = (replica.id(), replica.epoch());
+            let node = replica.id();
+            let epoch = replica.epoch();
             let leads = replica.leader() == Some(node);
             let of = real.records.unsynced() as u8;
             if of > 0 {
@@ -223,7 +230,7 @@ impl EnabledSteps {
         }
     }
 
-    /// The requests that clients may send to a node that serves.
+    /// Adds to `steps` the requests that clients may send to `node`, which is a serving leader.
     fn add_requests(&self, node: NodeId, steps: &mut Vec<Action>) {
         let left = &self.budget.left;
         for level in self.budget.levels().iter().copied() {
@@ -240,7 +247,7 @@ impl EnabledSteps {
     }
 }
 
-/// Stands for every crash of `node` that keeps `keep` unsynced records.
+/// Returns one action that stands for every crash of `node` that keeps `keep` unsynced records.
 fn any_crash(node: NodeId, keep: u8) -> Action {
     Action::Crash {
         node,
@@ -250,7 +257,8 @@ fn any_crash(node: NodeId, keep: u8) -> Action {
     }
 }
 
-/// What a client may send to one node, it may send to every node that serves, and to no other.
+/// Adds to `steps` the writes that the model's clients have chosen. A write that the model enables at one
+/// node must be possible at every serving node, and at no other.
 fn add_chosen_writes(left: &Scope, nodes: &[RealNode], enabled: &[Action], steps: &mut Vec<Action>) {
     // In a sandbox, the player's writes follow those of a client actor, outside the budget.
     let has_late_writes = left.writes == 0 && left.has_writing_client() && left.sandbox;
@@ -274,7 +282,7 @@ fn delivers(action: &Action, envelope: &Envelope) -> bool {
         if (*from, *to) == (envelope.from, envelope.to) && *message == envelope.message)
 }
 
-/// Why the replica of `partition` would refuse the message, if it would.
+/// Returns why the replica of `partition` would refuse the message, or `None` if it would accept it.
 fn refusal(
     real: &mut RealNode,
     partition: Partition,
@@ -289,7 +297,7 @@ fn refusal(
         ..
     } = &mut message
     {
-        // The receiver will have it in its own store, under some name.
+        // The receiver will have the snapshot in its own store, under some name.
         *state = SnapshotData::Stored(0);
     }
     real.program().refusal(partition, envelope.from, message)

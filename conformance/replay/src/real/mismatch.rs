@@ -13,7 +13,7 @@ pub enum Mismatch {
     Node(#[from] NodeError),
     #[error(transparent)]
     UnknownTrace(#[from] katakv_model_trace::ReplayError),
-    /// The trace is no path of the model.
+    /// The trace has a step that the model does not allow.
     #[error(
         "this step is not possible in the model: generate the trace again, it may be from another version"
     )]
@@ -55,7 +55,7 @@ fn name(node: NodeId) -> String {
 }
 
 impl Mismatch {
-    /// The model's side and the nodes' side, if it has two.
+    /// Returns the model's value and the nodes' value, if this mismatch compares two values.
     pub fn sides(&self) -> Option<[&str; 2]> {
         match self {
             Mismatch::Effects { model, real, .. }

@@ -1,11 +1,12 @@
-//! A mutant's mistake, built into a real node.
+//! Runs a mutant's bug in a real node.
 
 use katakv_core::{Correct, Effect, Input, Refusal, Reply, RequestBody, SessionRead, step};
 use katakv_model_actors::{DynRules, MemNode, Mutation};
 use katakv_node::driver::Replica;
 
-/// A step with the mutant's decisions, and with its edits of inputs, effects and answers. These look at `copy`, which is the
-/// replica in memory. A mistake of the disk, of the store or of recovery is not built in.
+/// Returns a step function with the mutant's decisions, and with its edits of inputs, effects and answers.
+/// Those edits read `copy`, an in-memory copy of the replica. A mutant's bug in the disk, the store or
+/// recovery has no effect here.
 pub fn with_mistake(
     rules: &DynRules,
     mut copy: MemNode,
@@ -34,10 +35,11 @@ pub fn with_mistake(
     }
 }
 
-/// The ids of the questions that the harness asks after each step.
+/// The queries that the harness sends after each step have request ids above this one.
 const QUESTIONS_ABOVE: u64 = u64::MAX / 2;
 
-/// Gives the questions in `input` the mutant's answers, where these are not the correct ones.
+/// Replaces the replies in `effects` by the mutant's answers to the queries in `input`, where those differ
+/// from the correct answers.
 pub fn answer_as(rules: &DynRules, node: &MemNode, input: &Input, effects: &mut [Effect]) {
     let Input::Requests(questions) = input else {
         return;
@@ -54,7 +56,8 @@ pub fn answer_as(rules: &DynRules, node: &MemNode, input: &Input, effects: &mut 
 }
 
 fn answer(rules: &dyn Mutation, node: &MemNode, question: &RequestBody) -> Option<Reply> {
-    let (log, applied) = (node.log(), node.applied());
+    let log = node.log();
+    let applied = node.applied();
     Some(match question {
         RequestBody::Read { key, seen } => match rules.session_read(log, applied, *seen) {
             SessionRead::Answer => Reply::value(node.store(), key, applied),

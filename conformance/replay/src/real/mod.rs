@@ -8,9 +8,9 @@
 //! | `cluster/server_steps` | the steps that only a server has, and their checks |
 //! | `background` | a node's group commit, flusher and garbage collector, step by step |
 //! | `node` | one node: its input, its crashes, its state in the model's terms |
-//! | `program` | its code: in this process, or in one of its own |
-//! | `mistake` | a mutant's mistake in that code |
-//! | `records` | which records of its log a crash can take |
+//! | `program` | runs a node's code, in this process or in a child process |
+//! | `mistake` | runs a mutant's bug in a node |
+//! | `records` | which records of a node's log a crash can lose |
 //! | `crash` | what a crash leaves behind the last surviving record |
 //! | `network` | the bytes in flight |
 //! | `snapshots` | snapshots as frames |

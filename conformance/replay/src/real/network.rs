@@ -14,7 +14,8 @@ use std::task::{Context, Poll, Waker};
 pub struct SimulatedNetwork {
     kind: NetworkKind,
     envelopes: Vec<Envelope>,
-    /// What each node knows of starts, as in the server. The number of a start is also that of its connections.
+    /// What each node knows of its own and its peers' incarnations (starts), as in the server. The number of
+    /// an incarnation also serves as the number of its connections.
     starts: BTreeMap<NodeId, Incarnations>,
 }
 
@@ -24,7 +25,7 @@ pub struct Envelope {
     pub from: NodeId,
     pub to: NodeId,
     pub partition: Partition,
-    /// Of a snapshot: what the sender's store holds.
+    /// The decoded message. For a snapshot, this holds the content of the sender's store.
     pub message: Message,
     /// The frames of a snapshot, which takes several.
     pub frames: Vec<NodeFrame>,
@@ -64,7 +65,7 @@ impl SimulatedNetwork {
         self.starts.entry(node).or_insert_with(first)
     }
 
-    /// Puts in flight what is decoded from `bytes`, which stand for `message`.
+    /// Decodes `bytes`, the sender's encoding of `message`, and puts the result in flight.
     pub fn send(
         &mut self,
         [from, to]: [NodeId; 2],
@@ -100,9 +101,11 @@ impl SimulatedNetwork {
         Ok(())
     }
 
-    /// Delivers a message. It stays in flight if the network duplicates. `None` if it was never sent, or is refused.
+    /// Delivers a message, which stays in flight if the network duplicates. Returns `None` if the message was
+    /// never sent, or was refused.
     ///
-    /// Several starts may have sent the same message. As in the model, the newest question is meant, or else the oldest message.
+    /// Several incarnations of a node may have sent the same message. As in the model, this delivers the
+    /// newest copy of a rollback check's question, and the oldest copy of any other message.
     pub fn deliver(&mut self, from: NodeId, to: NodeId, message: &Message) -> Option<Envelope> {
         let positions = (0..self.envelopes.len()).filter(|position| self.is_first(*position));
         let mut equal = positions.filter(|position| self.envelopes[*position].carries(from, to, message));
@@ -119,7 +122,7 @@ impl SimulatedNetwork {
         Some(envelope)
     }
 
-    /// What may arrive next.
+    /// The messages that may arrive next.
     pub fn deliverable(&self) -> impl Iterator<Item = &Envelope> {
         let positions = (0..self.envelopes.len()).filter(|position| self.is_first(*position));
         positions.map(|position| &self.envelopes[position])
@@ -133,14 +136,15 @@ impl SimulatedNetwork {
             || before.all(|other| connection(other) != connection(&self.envelopes[position]))
     }
 
-    /// `node` crashes. In an ordered network, what was on the connections to it never arrives.
+    /// Handles a crash of `node`: an ordered network drops the messages in flight to that node.
     pub fn break_connections_to(&mut self, node: NodeId) {
         if self.kind == NetworkKind::Ordered {
             self.envelopes.retain(|envelope| envelope.to != node);
         }
     }
 
-    /// `node` begins its next start, and opens new connections. What it has sent before stays in flight.
+    /// Gives `node` its next incarnation, with new connections. The messages that it has sent before stay in
+    /// flight.
     pub fn restart(&mut self, node: NodeId) {
         let starts = self.starts_of(node);
         *starts = Incarnations::new(Incarnation(starts.own().0 + 1));

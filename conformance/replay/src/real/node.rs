@@ -1,4 +1,4 @@
-//! One real node: the driver of production, its log and its stores, in a directory of its own.
+//! One real node: the server's driver, log and stores, in a directory of its own.
 
 use super::background::Background;
 use super::crash::{CrashPoint, Tail};
@@ -41,7 +41,7 @@ pub struct RealNode {
     background: Option<Background>,
     /// `None` only during a crash.
     open: Option<Program>,
-    /// The mutant whose mistake it makes, as far as that is in a step of the protocol.
+    /// The mutant that the node runs. Only bugs within a step of the protocol take effect.
     pub mistake: Option<&'static DynRules>,
     /// How many further partitions get a copy of each input of partition 0, so that their traces can share a
     /// restart: see `cluster/fork.rs`.
@@ -50,28 +50,29 @@ pub struct RealNode {
     pub records: Records,
     /// The replica as it was last read.
     replica: Option<MemNode>,
-    /// The file of each segment of its log.
+    /// The file of each segment of the node's log.
     segments: BTreeMap<u64, PathBuf>,
     /// The armed timer of each partition.
     timers: [Option<Timer>; PARTITIONS as usize],
     /// What each store had on its disk when the log was last compacted.
     flushed: BTreeMap<Partition, Flushed>,
-    /// The snapshots that were received, by the names that the store has for them. They are on its disk.
+    /// The received snapshots that are on the store's disk, by partition and by the store's name for them.
     staged: BTreeMap<(Partition, u64), (Vec<Bytes>, StoreData)>,
 }
 
-/// The name under which a store that was lost gets the flushed data back.
+/// The name of the snapshot through which a lost store gets its flushed data back.
 const FLUSHED: u64 = 1 << 32;
 
 const OPEN: &str = "a node is open between two steps";
 
-/// Where a node is in a list of all: the joining nodes come after the three initial members.
-pub fn place(node: NodeId) -> usize {
+/// Returns the index of `node` in a list of all nodes. The joining nodes come after the three initial
+/// members.
+pub fn node_index(node: NodeId) -> usize {
     usize::from(node.0 - u8::from(node >= JOINING))
 }
 
 impl RealNode {
-    /// A node with an empty directory below `data_dir`.
+    /// Starts a node with an empty directory below `data_dir`.
     pub fn new(data_dir: &Path, id: NodeId, limits: Limits, host: Host) -> Result<RealNode, NodeError> {
         let dir = data_dir.join(id.to_string());
         let mut node = RealNode {
@@ -178,7 +179,8 @@ impl RealNode {
         }
     }
 
-    /// No crash takes the oldest `count` records any more. Without group commit, the log is synced once all are.
+    /// Marks the oldest `count` unsynced records as durable, so that no crash loses them. Without group
+    /// commit, the real log is synced only once all its records are marked.
     fn sync(&mut self, partition: Partition, count: u32) -> Result<(), NodeError> {
         self.records.mark_durable(count as usize);
         if let Some(background) = &mut self.background {
@@ -197,7 +199,7 @@ impl RealNode {
         Ok(name)
     }
 
-    /// A received snapshot with its data, as the model has it.
+    /// Returns a received snapshot with its data inline, which is the form that the model uses.
     pub fn inline(&self, partition: Partition, snapshot: &SnapshotData) -> SnapshotData {
         let staged = match snapshot {
             SnapshotData::Stored(name) => self.staged.get(&(partition, *name)),
@@ -209,11 +211,12 @@ impl RealNode {
         )
     }
 
-    /// A crash takes the store back to what was on its disk: the flushed data and the received snapshots.
+    /// Resets the store to what was on its disk, as a crash does: the flushed data and the received
+    /// snapshots.
     fn lose_store(&self) -> Result<(), NodeError> {
         let dir = self.setup.dir.join("store");
         fs::remove_dir_all(&dir)?;
-        // Without them the node makes an empty one when it starts.
+        // If there is nothing to restore, the node creates an empty store when it starts.
         if !self.flushed.is_empty() || !self.staged.is_empty() {
             self.write_store(&dir)?;
         }
@@ -244,8 +247,8 @@ impl RealNode {
 
     /// Crashes the node and starts it again. Of the unsynced records, the oldest `keep` survive.
     ///
-    /// A crash may leave different remains behind the surviving records. Recovery must find the same records each
-    /// time, cut the remains and leave zeros.
+    /// A crash may leave different kinds of garbage after the surviving records. For each kind, recovery must
+    /// find the same records, and replace the garbage by zeros.
     pub fn crash(
         &mut self,
         partition: Partition,
@@ -290,12 +293,13 @@ impl RealNode {
         Ok(())
     }
 
-    /// The disk of its store goes back to before the first compaction.
+    /// Forgets what the store has flushed, so that its disk rolls back to before the first compaction.
     pub(super) fn forget_flushed(&mut self, partition: Partition) {
         self.flushed.remove(&partition);
     }
 
-    /// Crashes the node and starts it again without the last `records` synced records, and with what its store had flushed.
+    /// Rolls the node's disk back: crashes the node, and restarts it without its last `records` synced
+    /// records. The store keeps only what it had flushed.
     pub fn go_back(&mut self, records: usize) -> Result<(), NodeError> {
         self.open = None;
         if self.records.loses_rebuild(records) {
@@ -319,10 +323,13 @@ impl RealNode {
         self.start()
     }
 
-    /// Nobody has promised anything yet in `partition`: its replica need not ask.
+    /// Answers the replica's rollback check in place of its peers. The replica has made no claims in the
+    /// unused `partition`, so it need not ask them.
     fn answer_questions(&mut self, partition: Partition) -> Result<(), NodeError> {
         for from in Vec::from_iter(self.read(partition)?.unanswered()) {
-            let (epoch, claim, last) = (Epoch::ZERO, PeerClaim::default(), EntryId::ZERO);
+            let epoch = Epoch::ZERO;
+            let claim = PeerClaim::default();
+            let last = EntryId::ZERO;
             let message = Message::Promised { epoch, claim, last };
             self.handle(partition, Input::Receive { from, message })?;
             self.read(partition)?;
@@ -330,8 +337,8 @@ impl RealNode {
         Ok(())
     }
 
-    /// The first start of a replica, with the inputs that the model's `unstarted` one gets. The record of a
-    /// joining replica is synced.
+    /// Starts the replica of `partition` for the first time, with the inputs that the model's `unstarted`
+    /// replica gets. Syncs the record that a joining replica writes.
     pub fn first_start(&mut self, partition: Partition, unstarted: &Replica) -> Result<(), NodeError> {
         self.answer_questions(partition)?;
         for input in unstarted.first_inputs(self.read(partition)?) {
@@ -344,7 +351,7 @@ impl RealNode {
         self.read(partition).map(drop)
     }
 
-    /// The node loses its directory, and is rebuilt.
+    /// Deletes the node's directory, and restarts the node as in a rebuild.
     pub fn lose_disk(&mut self, rebuild_id: u64) -> Result<(), NodeError> {
         self.open = None;
         self.records.rebuild();
@@ -354,7 +361,7 @@ impl RealNode {
         self.start()
     }
 
-    /// Syncs everything, so that crashes of the next trace do not touch it.
+    /// Syncs all records, so that crashes in the next trace cannot lose them.
     pub fn finish_trace(&mut self) -> Result<(), NodeError> {
         self.records.begin();
         self.program().sync().map(drop)

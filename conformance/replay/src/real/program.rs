@@ -1,4 +1,4 @@
-//! Where the code of a node runs: in this process, or in one of `katakv lockstep`.
+//! Runs the code of a node, either in this process or in a child process of `katakv lockstep`.
 
 use super::node::NodeError;
 use katakv_core::{Bytes, Input, Message, NodeId, Partition, StoreData};
@@ -21,7 +21,7 @@ const LINE_BYTES_MAX: u64 = 16 << 20;
 #[derive(Clone)]
 pub enum Host {
     Here,
-    /// As a process of this program.
+    /// As a child process of the program at this path.
     Process(PathBuf),
     /// In this process, with background work that the harness steps.
     WithBackground {
@@ -38,7 +38,8 @@ impl Host {
     }
 }
 
-/// The code of one start of a node. Its methods are those of [`Lockstep`]. Dropping it ends a process as `kill -9` does.
+/// A running node, from one start until it stops. Its methods are those of [`Lockstep`]. Dropping it ends a
+/// child process as `kill -9` does.
 pub enum Program {
     Here(Box<Lockstep>),
     Process(Process),
@@ -119,7 +120,7 @@ impl Program {
 
 pub struct Process {
     child: Child,
-    /// Its stdin and stdout. A socket has timeouts, and a pipe has none.
+    /// The child's stdin and stdout. This is a socket because a pipe has no timeouts.
     lines: BufReader<UnixStream>,
     pub version: String,
 }
@@ -159,7 +160,8 @@ impl Process {
             .stdin(OwnedFd::from(theirs.try_clone()?))
             .stdout(OwnedFd::from(theirs))
             .spawn()?;
-        let (lines, version) = (BufReader::new(ours), String::new());
+        let lines = BufReader::new(ours);
+        let version = String::new();
         Ok(Process {
             child,
             lines,
@@ -193,13 +195,13 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // It may have ended by itself.
+        // Ignore errors: the child may already have ended.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 }
 
-/// What an `error` of the socket says about the process.
+/// Turns an `error` of the socket into an error that says what has happened to the child process.
 fn broken(error: io::Error) -> NodeError {
     match error.kind() {
         io::ErrorKind::WouldBlock => failed(format!("it has not answered for {ANSWER_TIMEOUT:?}")),

@@ -1,4 +1,5 @@
-//! Which records of a real log a crash can take: those of one partition that are appended and not synced.
+//! Tracks which records of a real log a crash can lose: those of one partition that are appended and not
+//! synced.
 
 use katakv_core::Epoch;
 use katakv_storage::wal::Appended;
@@ -7,32 +8,33 @@ use std::collections::VecDeque;
 /// The records of a partition since the trace began, or since the disk was lost.
 #[derive(Clone, Default)]
 pub struct Records {
-    /// Oldest first. Each with the epoch that it stores, if it stores one.
+    /// The unsynced records, oldest first. Each has the epoch that it stores, if it stores one.
     unsynced: VecDeque<(Option<Appended>, Option<Epoch>)>,
-    /// Oldest first. Each with the epoch that the disk had then.
+    /// The synced records, oldest first. Each has the epoch that was durable once the record was synced.
     synced: Vec<(Option<Appended>, Epoch)>,
     /// The last synced record of an earlier trace.
     earlier: Option<Appended>,
     /// Whether the replica was rebuilt. Its first record was synced before it started.
     is_rebuilt: bool,
-    /// How many records were left when the disk last went back. The model knows no earlier state.
+    /// How many records were left after the disk's last rollback. No later rollback goes below that, because
+    /// the model knows no earlier state.
     floor: usize,
 }
 
 impl Records {
-    /// A record that waits for group commit has no `position`.
+    /// Adds an unsynced record. Its `position` is `None` if it waits for group commit.
     pub fn append(&mut self, position: Option<Appended>) {
         self.unsynced.push_back((position, None));
     }
 
-    /// The last appended record stores this epoch.
+    /// Notes that the last appended record stores `epoch`.
     pub fn set_last_epoch(&mut self, epoch: Epoch) {
         if let Some((_, last)) = self.unsynced.back_mut() {
             *last = Some(epoch);
         }
     }
 
-    /// The oldest `count` records are synced, or all if there are fewer.
+    /// Marks the oldest `count` unsynced records as synced, or all of them if there are fewer.
     pub fn mark_durable(&mut self, count: usize) {
         let count = count.min(self.unsynced.len());
         for (position, epoch) in self.unsynced.drain(..count) {
@@ -41,7 +43,7 @@ impl Records {
         }
     }
 
-    /// A crash takes what is not synced.
+    /// Drops the unsynced records, as a crash does, and returns their positions.
     pub fn drop_unsynced(&mut self) -> Vec<Appended> {
         self.unsynced
             .drain(..)
@@ -49,7 +51,8 @@ impl Records {
             .collect()
     }
 
-    /// The disk goes back by so many synced records. Returns all that are lost, oldest first.
+    /// Rolls the disk back by `records` synced records. Returns all lost records, including the unsynced
+    /// ones, oldest first.
     pub fn go_back(&mut self, records: usize) -> Vec<Appended> {
         let kept = self.synced.len().saturating_sub(records);
         let mut lost: Vec<Appended> = self
@@ -62,17 +65,17 @@ impl Records {
         lost
     }
 
-    /// Whether going back so far also takes the first record of a rebuild.
+    /// Whether a rollback by `records` synced records also loses the first record of a rebuild.
     pub fn loses_rebuild(&self, records: usize) -> bool {
         self.is_rebuilt && records > self.synced.len()
     }
 
-    /// Whether the disk can go back by so many synced records.
+    /// Whether the disk can roll back by `records` synced records.
     pub fn can_lose(&self, records: usize) -> bool {
         self.synced.len() >= self.floor + records
     }
 
-    /// The disk is lost.
+    /// Forgets all records, because the disk is lost and the replica is rebuilt.
     pub fn rebuild(&mut self) {
         *self = Records {
             is_rebuilt: true,
@@ -80,7 +83,7 @@ impl Records {
         };
     }
 
-    /// The next partition begins. Everything before is synced.
+    /// Begins the next trace, in a new partition. Marks all earlier records as synced.
     pub fn begin(&mut self) {
         self.mark_durable(usize::MAX);
         *self = Records {
@@ -89,7 +92,7 @@ impl Records {
         };
     }
 
-    /// How many are appended and not synced.
+    /// How many records are appended and not synced.
     pub fn unsynced(&self) -> usize {
         self.unsynced.len()
     }

@@ -1,11 +1,12 @@
-//! How a snapshot arrives: page by page, in frames of its own.
+//! Decodes a snapshot, which arrives page by page, in frames of its own.
 
 use katakv_core::{Epoch, EpochHistory};
 use katakv_wire::wire::{Items, NodeFrame, SnapshotFrame, SnapshotPart};
 
-/// What the receiver decodes: the sender's epoch, the epoch history, and the pages.
+/// Decodes `frames` as the receiver does. Returns the sender's epoch, the epoch history, and the pages.
 pub fn decode(frames: Vec<NodeFrame>) -> (Epoch, EpochHistory, Vec<Items>) {
-    let (mut begin, mut pages) = (None, Vec::new());
+    let mut begin = None;
+    let mut pages = Vec::new();
     for frame in frames {
         match frame {
             NodeFrame::Snapshot(SnapshotFrame { part, .. }) => match part {

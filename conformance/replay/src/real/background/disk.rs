@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 
-/// The disk of one start of a node.
+/// The disk of a node, from one start until the next crash.
 #[derive(Debug)]
 pub(super) struct NodeDisk {
     synced: Mutex<Synced>,

@@ -41,13 +41,14 @@ use store_tasks::{Pause, StoreTasks};
 use tokio::runtime::Runtime;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
-/// The partitions are divided among so many workers. Each makes its own checkpoints, and they share the log.
+/// The number of workers among which the partitions are divided. Each worker makes its own checkpoints, and
+/// all share the log.
 pub const WORKERS: usize = 2;
 
-/// Long enough for group commit to sync a group, and then to seal it.
+/// How long group commit runs in one round: long enough to sync a group, and then to seal it.
 const LOG_ROUND: Duration = Duration::from_secs(1);
 
-/// The store's tasks finish any work of a trace in far fewer turns.
+/// The most turns that the harness waits for the store's tasks. They finish any work of a trace in far fewer.
 const TURNS_MAX: usize = 1_000;
 
 enum Submission {
@@ -55,7 +56,8 @@ enum Submission {
     Checkpoint(usize, Vec<(u8, Vec<u8>)>),
 }
 
-/// Must be dropped before its [`Lockstep`], whose store would otherwise wait for a paused flush.
+/// The background work of one node. Drop it before its [`Lockstep`], whose store would otherwise wait for a
+/// paused flush.
 pub struct Background {
     dir: PathBuf,
     config: DriverConfig,
@@ -73,7 +75,8 @@ impl Background {
     /// Starts a node in `dir`. The caller must be within [`stepped`].
     pub fn open(dir: &Path, config: DriverConfig) -> anyhow::Result<(Lockstep, Background, Vec<Done>)> {
         let disk = NodeDisk::new(dir.join("wal"))?;
-        // As in a directory that this release has initialized, so recovery makes all its checks.
+        // List `wal/newest`, as in a directory that this release has initialized, so that recovery makes all
+        // its checks.
         let mut survey = survey::of(dir)?;
         survey.listed = Some([Part::NewestSegment].into());
         let store_runtime = platform::runtime()?;
@@ -180,7 +183,8 @@ impl Background {
     }
 
     /// Finishes the compaction of `worker` if the store is ready, queues its checkpoint, and begins the next
-    /// compaction. Returns how far the driver would compact each log: to do so is a step of the model.
+    /// compaction. Returns how far the driver would compact each log. The logs are not compacted here,
+    /// because that is a step of the model.
     pub fn checkpoint(&mut self, driver: &Driver, worker: usize) -> Vec<(Partition, Index)> {
         let begun = self.compactions[worker].get_or_insert_with(|| driver.begin_compaction());
         let Some(compactable) = driver.compactable(begun, 0, |_| None) else {

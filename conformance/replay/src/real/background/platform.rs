@@ -58,7 +58,8 @@ impl Platform for Stepped {
         false
     }
 
-    /// A task yields before its sync, so the harness sees a report that comes too early.
+    /// The latency makes a task yield before its sync, so that the harness sees a report that comes too
+    /// early.
     fn disk_latency(&self, _: DiskWork) -> Option<Duration> {
         Some(Duration::from_millis(1))
     }

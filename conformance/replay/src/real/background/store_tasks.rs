@@ -14,7 +14,7 @@ use std::time::Duration;
 use tokio::runtime::Runtime;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
-/// Longer than the tasks wait before they flush or reclaim space.
+/// How long the tasks run in one round. This is longer than they wait before they flush or reclaim space.
 const ROUND: Duration = Duration::from_secs(3);
 
 /// Where the tasks wait for the harness.
@@ -26,7 +26,7 @@ pub(super) enum Pause {
 }
 
 thread_local! {
-    /// Set only on the thread of the tasks.
+    /// The channels to and from the harness. They are set only on the thread of the tasks.
     static HARNESS: RefCell<Option<(UnboundedSender<Pause>, mpsc::Receiver<()>)>> = RefCell::default();
 }
 

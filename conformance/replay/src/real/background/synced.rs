@@ -9,7 +9,7 @@ use std::{fs, io};
 /// The files of a directory after a power failure.
 pub(super) type Image = BTreeMap<OsString, Arc<[u8]>>;
 
-/// An index into [`Synced::contents`]. Like an inode, it stays when the file is renamed.
+/// An index into [`Synced::contents`]. Like an inode, it stays the same when the file is renamed.
 pub(super) type FileId = usize;
 
 #[derive(Debug, Default)]
@@ -70,7 +70,8 @@ impl Synced {
         Ok(())
     }
 
-    /// What a power failure leaves now, or during the recent sync that is `syncs_ago`, if there is one.
+    /// Returns what a power failure would leave: now if `syncs_ago` is 0, and otherwise during the sync that
+    /// many syncs ago. Goes back no further than the oldest sync in `interrupted`.
     pub fn image(&self, syncs_ago: usize) -> Image {
         let earlier = self.interrupted.iter().rev().take(syncs_ago).next_back();
         earlier
@@ -86,7 +87,7 @@ impl Synced {
     }
 }
 
-/// `old` with the first half of the changes that lead to `new`.
+/// Simulates a torn write: returns `old` with the first half of the changes that lead to `new`.
 fn torn(old: &[u8], new: &[u8]) -> Vec<u8> {
     let changed = Vec::from_iter((0..new.len()).filter(|at| old.get(*at) != new.get(*at)));
     let middle = changed.get(changed.len() / 2).copied().unwrap_or(0);

@@ -3,7 +3,7 @@
 use super::{RealCluster, compare, queries};
 use crate::real::background::WORKERS;
 use crate::real::mismatch::Mismatch;
-use crate::real::node::{NodeError, place};
+use crate::real::node::{NodeError, node_index};
 use crate::real::program::{Host, Program};
 use anyhow::{bail, ensure};
 use katakv_core::{Bytes, EntryId, Index, NodeId, Partition, RequestBody, Scan, SnapshotData, Store};
@@ -26,7 +26,7 @@ pub enum ServerStep {
     PowerFailure { syncs_ago: usize },
 }
 
-/// Words that follow the node's name.
+/// Prints the step as the rest of a sentence that begins with the node's name.
 impl fmt::Display for ServerStep {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -75,7 +75,7 @@ impl Moment<'_> {
             .map(|state| -> &Replica { state.replica(self.node) })
     }
 
-    /// Every key that the node has ever had, so also the deleted ones.
+    /// Every key that the node has ever had, including the deleted ones.
     fn keys(&self) -> BTreeSet<&Bytes> {
         self.history()
             .flat_map(|replica| replica.node().store().contents().data.keys())
@@ -109,7 +109,7 @@ impl RealCluster {
         compactable: &mut Index,
     ) -> anyhow::Result<()> {
         let partition = self.partition;
-        let (background, driver) = self.nodes[place(now.node)]
+        let (background, driver) = self.nodes[node_index(now.node)]
             .background()
             .expect("the cluster has one");
         match step {
@@ -149,7 +149,7 @@ impl RealCluster {
     /// Compares the node's state. If the last step `has_touched_store`, also compares scans, and the versions that
     /// conditions would see. None of these fills the read cache, which would hide the memtable from later gets.
     pub fn compare_node(&mut self, now: &Moment<'_>, has_touched_store: bool) -> Result<(), Mismatch> {
-        let real = &mut self.nodes[place(now.node)];
+        let real = &mut self.nodes[node_index(now.node)];
         if !has_touched_store {
             return compare(real, self.partition, now.state(), now.node);
         }
@@ -214,7 +214,8 @@ fn compare_recovered(real: &MemNode, now: &Moment<'_>, compactable: Index) -> an
     Ok(())
 }
 
-/// A longer value, such as a whole log, is shown only where it differs.
+/// The longest value that a mismatch prints in full. A longer one, such as a whole log, is shown only where
+/// it differs.
 const VALUE_BYTES_MAX: usize = 60;
 
 fn same<T: PartialEq + Debug>(what: impl fmt::Display, model: T, real: T) -> anyhow::Result<()> {
