@@ -1,7 +1,7 @@
 //! etcd, in its own protocol, gRPC. The messages declare only the fields that are used. Their tags are those
 //! of etcd's `rpc.proto`.
 
-use super::katakv::{ReadLevel, prefix_of};
+use super::katakv::{ReadKind, prefix_of};
 use crate::bench::workload::{StoreClient, TTL, Write, pair_of};
 use tonic::client::Grpc;
 use tonic::codegen::http::uri::PathAndQuery;
@@ -85,7 +85,7 @@ struct ResponseHeader {
 #[derive(Clone)]
 pub struct Etcd {
     grpc: Grpc<Channel>,
-    reads: ReadLevel,
+    reads: ReadKind,
 }
 
 impl Etcd {
@@ -93,7 +93,7 @@ impl Etcd {
     ///
     /// # Errors
     /// A message for people: there is no server.
-    pub async fn connect(address: String, reads: ReadLevel) -> Result<Etcd, String> {
+    pub async fn connect(address: String, reads: ReadKind) -> Result<Etcd, String> {
         let endpoint = Endpoint::from_shared(address).map_err(|error| error.to_string())?;
         let channel = endpoint.connect().await.map_err(|error| error.to_string())?;
         let grpc = Grpc::new(channel);
@@ -160,13 +160,13 @@ impl StoreClient for Etcd {
 
     async fn get(&mut self, key: &[u8]) -> Result<(), String> {
         let (key, range_end) = match self.reads {
-            ReadLevel::Scan => (prefix_of(key), [prefix_of(key), &[u8::MAX]].concat()),
+            ReadKind::Scan => (prefix_of(key), [prefix_of(key), &[u8::MAX]].concat()),
             _ => (key, Vec::new()),
         };
         let request = RangeRequest {
             key: key.to_vec(),
             range_end,
-            serializable: self.reads != ReadLevel::Linearizable,
+            serializable: self.reads != ReadKind::Linearizable,
         };
         let Response {} = self.call("/etcdserverpb.KV/Range", request).await?;
         Ok(())

@@ -6,9 +6,9 @@ use katakv_core::{AckLevel, Op, Transaction};
 use katakv_wire::session::Session;
 use katakv_wire::wire::Error;
 
-/// What a read must see.
+/// What a read asks for, and what it must see.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub enum ReadLevel {
+pub enum ReadKind {
     /// The writes of the same client. Any replica can answer
     Session,
     /// Every write acknowledged at level `quorum` or `all`. Only the leader can answer
@@ -19,7 +19,7 @@ pub enum ReadLevel {
     Scan,
 }
 
-/// The prefix that a [`ReadLevel::Scan`] reads: all of `key` but its last two digits.
+/// The prefix that a [`ReadKind::Scan`] reads: all of `key` but its last two digits.
 pub(super) fn prefix_of(key: &[u8]) -> &[u8] {
     &key[..key.len().saturating_sub(2)]
 }
@@ -30,12 +30,12 @@ pub struct KataKv {
     client: Client,
     session: Session,
     level: AckLevel,
-    reads: ReadLevel,
+    reads: ReadKind,
 }
 
 impl KataKv {
     /// A client whose writes are acknowledged at `level`.
-    pub fn new(client: Client, level: AckLevel, reads: ReadLevel) -> KataKv {
+    pub fn new(client: Client, level: AckLevel, reads: ReadKind) -> KataKv {
         KataKv {
             client,
             session: Session::default(),
@@ -84,10 +84,10 @@ impl StoreClient for KataKv {
     async fn get(&mut self, key: &[u8]) -> Result<(), String> {
         let session = &mut self.session;
         let got = match self.reads {
-            ReadLevel::Session => self.client.get(session, key).await.map(drop),
-            ReadLevel::Linearizable => self.client.get_linearizable(session, key).await.map(drop),
-            ReadLevel::Stale => self.client.get_stale(key).await.map(drop),
-            ReadLevel::Scan => self.scan(prefix_of(key)).await,
+            ReadKind::Session => self.client.get(session, key).await.map(drop),
+            ReadKind::Linearizable => self.client.get_linearizable(session, key).await.map(drop),
+            ReadKind::Stale => self.client.get_stale(key).await.map(drop),
+            ReadKind::Scan => self.scan(prefix_of(key)).await,
         };
         got.map_err(|error| error.to_string())
     }

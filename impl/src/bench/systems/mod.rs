@@ -8,6 +8,6 @@ mod redis;
 
 #[cfg(feature = "against")]
 pub use etcd::Etcd;
-pub use katakv::{KataKv, ReadLevel};
+pub use katakv::{KataKv, ReadKind};
 #[cfg(feature = "against")]
 pub use redis::Redis;

@@ -1,6 +1,6 @@
 //! The options of `bench`, and the workloads that they ask for.
 
-use crate::bench::systems::ReadLevel;
+use crate::bench::systems::ReadKind;
 use crate::bench::{Workload, Write};
 use crate::cli::args::level::Level;
 use crate::cli::args::target::Target;
@@ -86,8 +86,8 @@ pub(crate) struct Args {
     #[arg(long, value_enum, default_value_t = Level::Quorum)]
     pub(super) level: Level,
     /// What a read must see
-    #[arg(long, value_enum, default_value_t = ReadLevel::Session)]
-    pub(super) read: ReadLevel,
+    #[arg(long, value_enum, default_value_t = ReadKind::Session)]
+    pub(super) read: ReadKind,
     /// Start nodes on this machine for the run
     #[arg(long, conflicts_with_all = ["router", "node"])]
     pub(super) local: bool,
@@ -174,7 +174,7 @@ impl Args {
             .write
             .to_possible_value()
             .filter(|_| self.write != Write::Put);
-        let is_get = matches!(self.read, ReadLevel::Session | ReadLevel::Linearizable);
+        let is_get = matches!(self.read, ReadKind::Session | ReadKind::Linearizable);
         let read = self.read.to_possible_value().filter(|_| !is_get);
         String::from_iter(write.iter().chain(&read).map(|it| format!(", {}", it.get_name())))
     }

@@ -11,7 +11,7 @@ pub(crate) use args::Args;
 use super::exit::{CliError, Code};
 use super::print;
 use super::process::shutdown;
-use crate::bench::systems::{KataKv, ReadLevel};
+use crate::bench::systems::{KataKv, ReadKind};
 use crate::bench::{Report, StoreClient, Workload, Write, charts, fill, measure, ratios};
 use args::OtherStore;
 use katakv_client::client::Client;
@@ -33,7 +33,7 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
 }
 
 async fn run_until_end(args: &Args) -> Result<Code, CliError> {
-    if args.reads == 0 && matches!(args.read, ReadLevel::Stale | ReadLevel::Scan) {
+    if args.reads == 0 && matches!(args.read, ReadKind::Stale | ReadKind::Scan) {
         return Err(CliError::usage(
             "--read has no effect without reads. Add `--reads 100`",
         ));
@@ -146,7 +146,7 @@ async fn bench_other(args: &Args, store: OtherStore, dir: &Path) -> Result<Vec<R
             let leader = connect_all(1, connect_to_leader).await?.remove(0);
             run_loads(args, &args.workloads(), "etcd", 1, async |_| Ok(leader.clone())).await
         }
-        OtherStore::Redis if args.read == ReadLevel::Scan => Err(CliError::usage(
+        OtherStore::Redis if args.read == ReadKind::Scan => Err(CliError::usage(
             "Redis cannot scan a prefix without reading all keys. Use `--against etcd`",
         )),
         OtherStore::Redis => {
