@@ -18,6 +18,7 @@ import sys
 import tempfile
 from collections.abc import Callable
 from pathlib import Path
+from urllib.parse import quote
 
 from katakv_checks import upkeep
 from katakv_checks.cluster import NODES, Cluster, check, run
@@ -81,7 +82,7 @@ def instructions(cluster: Cluster) -> Meter:
         return [profile.read_text() for profile in kept.iterdir()]
 
     def meter(load: str, seconds: int) -> tuple[int, int]:
-        kept = PROFILES / version(cluster.katakv) / load
+        kept = PROFILES / quote(str(cluster.katakv), safe="") / load
         dump(kept)
         operations = bench(cluster, [counted], load, seconds)
         profiles = dump(kept)
