@@ -9,7 +9,7 @@ use katakv_conformance::seeded_bugs::catalog::{ALL, SeededBug};
 use katakv_conformance::seeded_bugs::divergence::ShrunkDivergence;
 use katakv_conformance::seeded_bugs::layers::{Layer, SEEDS_FILE};
 use katakv_conformance::seeded_bugs::matrix::{self, Matrix, Row};
-use katakv_model_actors::process::terminal::note;
+use katakv_model_process::terminal::note;
 use katakv_replay::traces::{Suite, sample, save};
 use katakv_simulation::data_dir::DataDir;
 use std::collections::{BTreeMap, BTreeSet};

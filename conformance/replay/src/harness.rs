@@ -28,7 +28,7 @@ use crate::client;
 use crate::model_run::ModelRun;
 use crate::real::{Mismatch, RealCluster, fork, is_at_client};
 use katakv_model_actors::Action;
-use katakv_model_actors::process::panic_guard::guard_panic;
+use katakv_model_process::panic_guard::guard_panic;
 use katakv_model_search::edge_class::EdgeClass;
 use katakv_model_trace::Trace;
 use std::collections::{BTreeMap, HashMap};

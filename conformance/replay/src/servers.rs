@@ -1,7 +1,7 @@
 //! Saves and shrinks a trace for whole servers. `katakv_simulation::replay` runs the trace.
 
 use super::shrink::possible;
-use katakv_model_actors::process::terminal::ParallelProgress;
+use katakv_model_process::terminal::ParallelProgress;
 use katakv_model_search::shrink::fewer_steps;
 use katakv_model_trace::Trace;
 use katakv_simulation::replay::{Setup, Verdict, replay};

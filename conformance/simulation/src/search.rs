@@ -3,7 +3,7 @@
 use super::plan::{FaultKind, LeftOut, Seed};
 use super::run::{Run, run, run_twice};
 use super::shrink::broken_guarantee;
-use katakv_model_actors::process::terminal::{ParallelProgress, note};
+use katakv_model_process::terminal::{ParallelProgress, note};
 use katakv_model_search::shard::Shard;
 use katakv_platform::Mechanism;
 use katakv_validate::coverage::TransitionCounts;

@@ -2,7 +2,7 @@
 
 use super::plan::{LeftOut, Part};
 use super::run::{Run, run};
-use katakv_model_actors::process::terminal::{ParallelProgress, note};
+use katakv_model_process::terminal::{ParallelProgress, note};
 
 /// The most runs that are tried for one failure. A bound on the time would make the result depend on the machine.
 const RUNS_MAX: usize = 60;

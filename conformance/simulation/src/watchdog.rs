@@ -1,7 +1,7 @@
 //! Ends the process if a seed hangs. Simulated time passes only while all tasks wait, so no simulated timeout
 //! can stop a task that spins.
 
-use katakv_model_actors::process::terminal::note;
+use katakv_model_process::terminal::note;
 use katakv_model_search::watchdog::poll_during;
 use std::path::Path;
 use std::process;

@@ -18,9 +18,9 @@ use super::{generated, guarantee, mix, model, recorded, replay, serving, simulat
 use crate::machine;
 use crate::seeded_bugs::matrix::Matrix;
 use anyhow::Context;
-use katakv_model_actors::process::terminal::Progress;
 use katakv_model_actors::scopes::{GUARANTEES, Guarantee};
 use katakv_model_actors::{Scope, ScopeSet, scopes};
+use katakv_model_process::terminal::Progress;
 use katakv_model_proof as proof;
 use katakv_model_search::scenarios::WHOLE_DESIGN;
 use katakv_simulation::data_dir::DataDir;

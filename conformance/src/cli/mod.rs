@@ -46,7 +46,7 @@ use crate::seeded_bugs::layers::{self, Layer};
 use crate::seeded_bugs::matrix::Matrix;
 use args::{Args, Command};
 use clap::{CommandFactory, FromArgMatches};
-use katakv_model_actors::process::terminal::{note, say};
+use katakv_model_process::terminal::{note, say};
 use katakv_model_search::check::{self, Verdict};
 use katakv_model_ui::help;
 use katakv_model_ui::junit::{self, Case};

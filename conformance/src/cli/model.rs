@@ -2,8 +2,8 @@
 
 use super::part::{Part, number};
 use katakv_model_actors::Scope;
-use katakv_model_actors::process::terminal::{ParallelProgress, Progress, say};
 use katakv_model_mutants::{self as mutants, Mutant};
+use katakv_model_process::terminal::{ParallelProgress, Progress, say};
 use katakv_model_proof as proof;
 use katakv_model_proof::threads::side_by_side;
 use katakv_model_search::check::{ScopeReport, SearchOptions, Verdict};

@@ -1,8 +1,8 @@
 //! What a check returns.
 
 use crate::seeded_bugs::matrix::Matrix;
-use katakv_model_actors::process::terminal::say;
-pub(super) use katakv_model_actors::process::text::{counted, grouped as number};
+use katakv_model_process::terminal::say;
+pub(super) use katakv_model_process::text::{counted, grouped as number};
 use katakv_model_search::check::Verdict;
 use katakv_model_ui::junit::Case;
 use serde_json::{Value, json};

@@ -2,7 +2,7 @@
 
 use katakv_blackbox::Program;
 use katakv_blackbox::guarantees::{self, Guarantee, Plan};
-use katakv_model_actors::process::terminal::{note, say};
+use katakv_model_process::terminal::{note, say};
 use katakv_model_search::shard::Shard;
 use katakv_model_ui::junit;
 use serde_json::{Value, json};

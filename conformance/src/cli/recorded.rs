@@ -7,7 +7,7 @@ use crate::machine::with_logs;
 use crate::processes::{failover, lifecycle};
 use anyhow::{Context, anyhow, ensure};
 use katakv_model_actors::Scope;
-use katakv_model_actors::process::terminal::{note, say};
+use katakv_model_process::terminal::{note, say};
 use katakv_model_ui::diagram;
 use katakv_validate::excerpt::{Place, Selection};
 use katakv_validate::{Report, ValidateError};

@@ -4,7 +4,7 @@ use super::model::threads;
 use super::part::{Part, next_steps, number};
 use super::server_page;
 use anyhow::{Context, ensure};
-use katakv_model_actors::process::terminal::{ParallelProgress, note};
+use katakv_model_process::terminal::{ParallelProgress, note};
 use katakv_model_proof::threads::side_by_side;
 use katakv_replay::servers::ServerTrace;
 use katakv_simulation::replay::{Divergence, SkipReason, Verdict};

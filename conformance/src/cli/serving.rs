@@ -1,9 +1,9 @@
 //! The model of the server's own rules that belongs to a guarantee.
 
 use super::part::number;
-use katakv_model_actors::process::terminal::Progress;
 use katakv_model_actors::scopes::Guarantee;
 use katakv_model_policy::{Finding, Outcome, Subject};
+use katakv_model_process::terminal::Progress;
 use katakv_model_search::check::Verdict;
 use serde_json::{Value, json};
 

@@ -6,7 +6,7 @@ use super::run_picture::picture;
 use super::visited_edges::VisitedEdges;
 use anyhow::Context;
 use katakv_model_actors::Scope;
-use katakv_model_actors::process::text::grouped;
+use katakv_model_process::text::grouped;
 use katakv_platform::Mechanism;
 use katakv_simulation::plan::{LeftOut, Seed};
 use katakv_simulation::run::{Run, run_twice};

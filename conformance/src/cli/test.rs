@@ -2,8 +2,8 @@
 
 use super::promises::{Promises, Shared};
 use katakv_blackbox::{Cases, Failure, Program, Stage};
-use katakv_model_actors::process::terminal::{ParallelProgress, note, say};
-use katakv_model_actors::process::text::grouped;
+use katakv_model_process::terminal::{ParallelProgress, note, say};
+use katakv_model_process::text::grouped;
 use katakv_model_search::check::Verdict;
 use katakv_model_search::shard::Shard;
 use katakv_model_ui::junit::{self, Case};

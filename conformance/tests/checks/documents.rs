@@ -2,10 +2,10 @@
 //! property is in the specification, and figures that the code decides are right.
 
 use katakv_core::{Correct, Limits, Message, Rules, WRITES_IN_FLIGHT_MAX};
-use katakv_model_actors::process::text::grouped;
 use katakv_model_actors::scopes::Guarantee;
 use katakv_model_actors::{ScopeSet, properties, scopes};
 use katakv_model_mutants as mutants;
+use katakv_model_process::text::grouped;
 use katakv_model_search::mix::{FEATURES, Features};
 use katakv_model_search::scenarios::{self, Scenario};
 use katakv_server::server::{CHECKPOINT_BYTES, DISK_RESERVE_BYTES, TTL_KEYS_MAX, Timing};

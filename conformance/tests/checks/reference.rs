@@ -2,7 +2,7 @@
 
 use katakv::placement::NODES_MAX;
 use katakv_core::{PARTITIONS, REPLICAS, limits};
-use katakv_model_actors::process::text::grouped;
+use katakv_model_process::text::grouped;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::Command;

@@ -2,7 +2,7 @@
 
 use super::coverage::TransitionCounts;
 use super::recording::reader::EventLog;
-use katakv_model_actors::process::text::grouped;
+use katakv_model_process::text::grouped;
 use katakv_model_proof::refinement;
 use katakv_node::event_log::End;
 use serde::Serialize;

@@ -8,7 +8,6 @@
 //!
 //! | module | what it holds |
 //! |---|---|
-//! | [`process`] | Ctrl-C, memory figures, text |
 //! | [`world`] | replicas, disks, the network, clients, the router, and the history |
 //! | [`actors`] | replicas, clients and the router as Stateright actors |
 //! | [`cluster`] | a scope with its rules; states, actions and steps |
@@ -25,7 +24,6 @@
 pub mod actors;
 pub mod cluster;
 pub mod model;
-pub mod process;
 pub mod properties;
 mod releases;
 pub mod scopes;

@@ -1,8 +1,8 @@
 //! Shows what a user's own checker has found in the Explorer.
 
 use crate::expression::Cel;
-use katakv_model_actors::process::terminal::say;
 use katakv_model_actors::{Action, Cluster, State, properties, scopes};
+use katakv_model_process::terminal::say;
 use katakv_model_search::own::{Condition, Language, Moment, Own, Shown, Trouble};
 use katakv_model_search::shortest;
 use katakv_model_trace::{Claimed, Question, Trace, own_model};

@@ -1,7 +1,7 @@
 //! The model as WebAssembly. `worker.js` runs this module, and has the functions that it imports.
 
 use katakv_model::expression::Cel;
-use katakv_model_actors::process::panic_guard;
+use katakv_model_process::panic_guard;
 use katakv_model_ui::explore::Explorer;
 use wasm_bindgen::prelude::wasm_bindgen;
 

@@ -6,9 +6,9 @@
 use crate::liveness::BuiltIn;
 use crate::mutant_search::MutantResult;
 use crate::recoverability;
-use katakv_model_actors::process::text::grouped;
 use katakv_model_actors::properties;
 use katakv_model_mutants::{self as mutants, CaughtBy};
+use katakv_model_process::text::grouped;
 use katakv_model_proof::refinement;
 use serde::{Serialize, Serializer};
 use serde_json::json;

@@ -2,10 +2,10 @@
 
 use crate::liveness::BuiltIn;
 use crate::{check, recoverability, shortest};
-use katakv_model_actors::process::interrupt;
 use katakv_model_actors::properties::{self, Property};
 use katakv_model_actors::{Cluster, State, scopes};
 use katakv_model_mutants::{CaughtBy, Mutant};
+use katakv_model_process::interrupt;
 use katakv_model_proof::threads::side_by_side;
 use katakv_model_trace::Trace;
 use std::cell::Cell;

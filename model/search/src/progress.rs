@@ -1,8 +1,8 @@
 //! How far a search is.
 
 use katakv_model_actors::Stop;
-use katakv_model_actors::process::text::grouped;
-use katakv_model_actors::process::{interrupt, memory};
+use katakv_model_process::text::grouped;
+use katakv_model_process::{interrupt, memory};
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;

@@ -7,10 +7,10 @@
 use crate::options::SearchOptions;
 use crate::progress::Progress;
 use katakv_model_actors::cluster::step::Step;
-use katakv_model_actors::process::memory;
 use katakv_model_actors::properties::{self, witnesses};
 use katakv_model_actors::world::digest::{Digests, mix};
 use katakv_model_actors::{Action, Cluster, State, Transition};
+use katakv_model_process::memory;
 use serde::Serialize;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

@@ -7,10 +7,10 @@
 use crate::exhaustive::Exhaustive;
 use crate::progress::is_out_of_memory;
 use katakv_model_actors::cluster::step::Step;
-use katakv_model_actors::process::{memory, panic_guard::guard_panic};
 use katakv_model_actors::properties::witnesses::{Seen, Witness};
 use katakv_model_actors::world::digest::Digest;
 use katakv_model_actors::{Action, Cluster, State, properties};
+use katakv_model_process::{memory, panic_guard::guard_panic};
 use katakv_model_trace::Trace;
 use std::cell::Cell;
 use std::collections::{HashMap, VecDeque};

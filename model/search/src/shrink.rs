@@ -2,8 +2,8 @@
 
 use crate::outline::outline;
 use katakv_model_actors::cluster::step::Arrival;
-use katakv_model_actors::process::interrupt;
 use katakv_model_actors::{Action, Cluster, State};
+use katakv_model_process::interrupt;
 
 /// Leaves out pieces of `steps` for as long as the rest shows the fault: large pieces first, and at last single steps, until none
 /// can go. `shows` gets the rest, and returns those of its steps that lead to the fault.

@@ -2,7 +2,7 @@
 
 use crate::progress::{HAS_LACKED_MEMORY, POLL, is_out_of_memory, memory_mib_max, share};
 use katakv_model_actors::Stop;
-use katakv_model_actors::process::{memory, terminal::note};
+use katakv_model_process::{memory, terminal::note};
 use std::sync::OnceLock;
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::{self, RecvTimeoutError};

@@ -2,8 +2,8 @@
 
 use katakv_core::{Branch, EntryId, Epoch, Membership, Message, NodeId, Rules};
 use katakv_model_actors::cluster::step::Step;
-use katakv_model_actors::process::panic_guard::guard_panic;
 use katakv_model_actors::{Cluster, DynRules, Mutation};
+use katakv_model_process::panic_guard::guard_panic;
 use std::sync::{Mutex, OnceLock};
 
 /// `None` if the core returns before it considers the request, as it does for a removed sender.

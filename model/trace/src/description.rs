@@ -5,10 +5,10 @@
 use crate::{decision, outcome, wording};
 use katakv_core::{Effect, Message, NodeId, Timer};
 use katakv_model_actors::cluster::step::Step;
-use katakv_model_actors::process::text::{clauses, listed};
 use katakv_model_actors::words::records::without_ids;
 use katakv_model_actors::words::subject;
 use katakv_model_actors::{Action, Cluster, State};
+use katakv_model_process::text::{clauses, listed};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What happens in a step, and what comes of it.

@@ -5,11 +5,11 @@ use katakv_core::{
     Base, Effect, Elected, EpochHistory, Index, Log, Message, NodeId, PeerClaim, Record, Role, SnapshotData,
     StoreData, Timer,
 };
-use katakv_model_actors::process::text::{joined, listed};
 use katakv_model_actors::words::leadership;
 use katakv_model_actors::words::records::{membership_text, record_text};
 use katakv_model_actors::words::state_table::ROWS;
 use katakv_model_actors::{MemNode, Msg, Replica, State};
+use katakv_model_process::text::{joined, listed};
 use std::fmt::Debug;
 
 /// These topics come first, whichever side has them.

@@ -1,7 +1,7 @@
 //! Files of traces, in every form. Every command reads them here.
 
 use crate::{Claimed, ReplayError, Trace, itf, text};
-use katakv_model_actors::process::text_file::{self, Beginning};
+use katakv_model_process::text_file::{self, Beginning};
 use serde_json::Value;
 use std::fmt::Display;
 use std::path::{Path, PathBuf};

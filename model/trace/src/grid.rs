@@ -3,10 +3,10 @@
 use crate::outcome::fails_to_restart;
 use katakv_core::{Entry, EntryId, HardState, Index, Log, Op, Payload};
 use katakv_model_actors::cluster::step::Step;
-use katakv_model_actors::process::text::joined;
 use katakv_model_actors::words::records::without_ids;
 use katakv_model_actors::words::standing;
 use katakv_model_actors::{Replica, State};
+use katakv_model_process::text::joined;
 
 /// The lines below `title`, for the `state` after `steps`. A log of the model is short enough for a line.
 pub(crate) fn of(title: &str, state: &State, steps: &[Step<'_>]) -> String {

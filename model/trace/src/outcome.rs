@@ -7,9 +7,9 @@ use katakv_core::{
     SessionRead, Store,
 };
 use katakv_model_actors::cluster::step::Step;
-use katakv_model_actors::process::text::{joined, listed};
 use katakv_model_actors::words::records::record_text;
 use katakv_model_actors::{Action, Cluster, MemNode, Replica, State};
+use katakv_model_process::text::{joined, listed};
 use std::sync::Arc;
 
 /// A phrase for each result, in words that follow the step's subject.

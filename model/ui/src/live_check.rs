@@ -1,8 +1,8 @@
 //! A check that shows how far it is, and each result as soon as there is one.
 
-use katakv_model_actors::process::interrupt;
-use katakv_model_actors::process::terminal::Progress;
 use katakv_model_actors::{Scope, ScopeSet};
+use katakv_model_process::interrupt;
+use katakv_model_process::terminal::Progress;
 use katakv_model_search::check::{self, ScopeReport, SearchOptions, Stage};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};

@@ -1,7 +1,7 @@
 //! What `mix` has seen, as text and as JSON.
 
 use crate::json::verdict_text;
-use katakv_model_actors::process::text::grouped;
+use katakv_model_process::text::grouped;
 use katakv_model_search::check::Verdict;
 use katakv_model_search::mix::blind::Hunt;
 use katakv_model_search::mix::{FEATURES, Features, Finding, Mixed};

@@ -1,7 +1,7 @@
 //! The tables that `katakv-model` and the conformance suite print.
 
 use katakv_model_actors::Scope;
-use katakv_model_actors::process::text::{counted, grouped};
+use katakv_model_process::text::{counted, grouped};
 use katakv_model_search::check::{Departure, ScopeReport};
 use katakv_model_search::verdicts::{self, PropertyVerdict};
 use katakv_model_search::{Walks, advice};

@@ -2,10 +2,10 @@
 
 use crate::explain::Explainer;
 use katakv_core::Correct;
-use katakv_model_actors::process::suggest;
 use katakv_model_actors::properties::witnesses;
 use katakv_model_actors::{Cluster, Scope, scopes};
 use katakv_model_mutants::{self as mutants, CaughtBy, Mutant};
+use katakv_model_process::suggest;
 use katakv_model_search::liveness::BuiltIn;
 use katakv_model_search::{mutant_search, random_walks, shortest};
 use katakv_model_trace::file::ReadError;

@@ -4,7 +4,7 @@
 
 use super::payload::Payload;
 use crate::lines::Level;
-use katakv_model_actors::process::text::joined;
+use katakv_model_process::text::joined;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;

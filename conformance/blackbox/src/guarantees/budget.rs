@@ -4,8 +4,8 @@
 //! spent, a stage begins nothing new. What it has begun gets a grace period, and is then interrupted.
 
 use super::violation::{Kind, Violation};
-use katakv_model_actors::process::terminal::Progress;
-use katakv_model_actors::process::text::grouped;
+use katakv_model_process::terminal::Progress;
+use katakv_model_process::text::grouped;
 use std::time::{Duration, Instant};
 
 const GRACE_STEPS: usize = 7000;

@@ -3,7 +3,7 @@
 use super::violation::Guarantee;
 use crate::lines::Level;
 use crate::printed::printable;
-use katakv_model_actors::process::text::joined;
+use katakv_model_process::text::joined;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};

@@ -7,7 +7,7 @@ use super::offers::Offers;
 use super::path::Path;
 use super::plan::Plan;
 use super::violation::Kind;
-use katakv_model_actors::process::terminal::note;
+use katakv_model_process::terminal::note;
 use katakv_model_search::shrink::fewer_steps;
 use std::collections::BTreeSet;
 use std::time::Duration;

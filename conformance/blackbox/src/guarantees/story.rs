@@ -14,7 +14,7 @@ use super::world::{World, records};
 use crate::lines::{Level, json};
 use crate::printed::printable;
 use katakv_core::NodeId;
-use katakv_model_actors::process::text::{grouped, joined};
+use katakv_model_process::text::{grouped, joined};
 use katakv_model_ui::diagram::{self, Caption, OpaqueStep, TraceSteps};
 use std::sync::Arc;
 

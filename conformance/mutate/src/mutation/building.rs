@@ -4,7 +4,7 @@ use super::{Mistake, packages};
 use crate::changes::{Change, change_at, insert};
 use crate::workspace::{Build, CompilerError, TestProgram, Workspace, root};
 use anyhow::ensure;
-use katakv_model_actors::process::terminal::note;
+use katakv_model_process::terminal::note;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 

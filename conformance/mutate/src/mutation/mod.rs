@@ -11,7 +11,7 @@ use super::changes::{Bodies, Change};
 use super::workspace::root;
 use anyhow::{Context, ensure};
 use building::{build, selected};
-use katakv_model_actors::process::terminal::note;
+use katakv_model_process::terminal::note;
 use packages::Package;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};

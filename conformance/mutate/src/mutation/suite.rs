@@ -8,7 +8,7 @@
 use crate::changes::{ACTIVE, REACHED};
 use crate::run::passes;
 use anyhow::ensure;
-use katakv_model_actors::process::terminal::{ParallelProgress, note};
+use katakv_model_process::terminal::{ParallelProgress, note};
 use katakv_model_proof::threads;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};

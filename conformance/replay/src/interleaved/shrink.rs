@@ -4,7 +4,7 @@ use super::{Schedule, replay};
 use crate::harness::Divergence;
 use crate::real::Mismatch;
 use crate::shrink::{ShrunkTrace, possible};
-use katakv_model_actors::process::terminal::ParallelProgress;
+use katakv_model_process::terminal::ParallelProgress;
 use katakv_model_search::shrink::fewer_steps;
 use std::path::{Path, PathBuf};
 

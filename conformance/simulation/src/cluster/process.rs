@@ -8,7 +8,7 @@ use crate::workload::{
 use katakv_client::client::{Client, ClientOptions, ClusterId, EntryId, Epoch, NodeId, Partition};
 use katakv_core::Message;
 use katakv_machines::{DATA, Machine, STEP, TcpStream};
-use katakv_model_actors::process::text::joined;
+use katakv_model_process::text::joined;
 use katakv_node::driver::Driver;
 use katakv_node::event_log::EventLogConfig;
 use katakv_policy::bootstrap::Origin;

@@ -11,7 +11,7 @@ use katakv_core::{
     Versioned,
 };
 use katakv_machines::STEP;
-use katakv_model_actors::process::text::joined;
+use katakv_model_process::text::joined;
 use katakv_platform::tcp::BoxFuture;
 use katakv_wire::wire::{ClientReply, ClientRequest, Wait};
 use parking_lot::Mutex;

@@ -7,7 +7,7 @@ use crate::processes::{Processes, node_ids};
 use anyhow::{Context, bail, ensure};
 use katakv_client::client::{Client, ClientOptions, Error, ReadPreference};
 use katakv_core::{AckLevel, EntryId, Fate, NodeId, Partition, REPLICAS};
-use katakv_model_actors::process::text::joined;
+use katakv_model_process::text::joined;
 use katakv_wire::session::Session;
 use std::time::Duration;
 

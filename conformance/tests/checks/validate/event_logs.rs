@@ -6,8 +6,8 @@ use katakv_core::{
     AckLevel, Base, Effect, EntryId, Input, Log, MemLog, MemStore, Membership, Message, Node, NodeId,
     Partition, REPLICAS, Request, RequestBody, RequestId, SnapshotData, Timer, rebuild, recover, stored,
 };
-use katakv_model_actors::process::panic_guard::guard_panic;
 use katakv_model_actors::{Action, Cluster, Disks, Replica, State, StoreAfterCrash, Transition};
+use katakv_model_process::panic_guard::guard_panic;
 use katakv_model_trace::Trace;
 use katakv_node::event_log::{Checksum, End, Event, EventLogWriter};
 use katakv_wire::wire::ClusterId;

@@ -7,8 +7,8 @@
 pub mod transition;
 
 use katakv_core::{Correct, Effect};
-use katakv_model_actors::process::text::grouped;
 use katakv_model_actors::{Cluster, Scope, State};
+use katakv_model_process::text::grouped;
 use katakv_model_search::edge_class::EdgeClass;
 use katakv_model_search::graph::Graph;
 use serde::Serialize;

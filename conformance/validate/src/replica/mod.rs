@@ -18,8 +18,8 @@ use katakv_core::{
     Snapshot, SnapshotData, StartFact, Timer, step,
 };
 use katakv_model_actors::DynRules;
-use katakv_model_actors::process::panic_guard::guard_panic;
 use katakv_model_mutants::Former;
+use katakv_model_process::panic_guard::guard_panic;
 use katakv_model_proof::refinement::{self, Cause, View};
 use katakv_node::event_log::Checksum;
 use katakv_wire::wire::limits;

@@ -1,7 +1,7 @@
 use super::oracle::Oracle;
 use super::queries::{entries, nodes};
 use super::{Cluster, Property, State};
-use crate::process::text::joined;
+use katakv_model_process::text::joined;
 
 pub(super) const PROPERTY: Property = Property {
     name: "applied as specified",

@@ -1,8 +1,8 @@
 use super::queries::{holds_write, is_recovering, leader_acks, write_text};
 use super::{Cluster, Property, State};
-use crate::process::text::listed;
 use crate::world::history::Ack;
 use katakv_core::REPLICAS;
+use katakv_model_process::text::listed;
 
 pub(super) const PROPERTY: Property = Property {
     name: "leader acknowledgements bounded",

@@ -1,7 +1,7 @@
 use super::queries::{holds_write, last_committed_members, quorum_acks, write_text};
 use super::{Cluster, Property, State};
-use crate::process::text::listed;
 use katakv_core::{AckLevel, Members, NodeId};
+use katakv_model_process::text::listed;
 
 pub(super) const PROPERTY: Property = Property {
     name: "moving loses nothing",

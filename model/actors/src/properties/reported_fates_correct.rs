@@ -3,8 +3,8 @@
 use super::forgotten_promises_never_count::{has_forgotten, lacks_claim};
 use super::queries::{MemNode, nodes, quorum_acks};
 use super::{Cluster, Property, State};
-use crate::process::text::{joined, listed};
 use katakv_core::{EntryId, Fate, Log, MemLog, Members, NodeId};
+use katakv_model_process::text::{joined, listed};
 
 pub(super) const PROPERTY: Property = Property {
     name: "reported fates are correct",

@@ -1,7 +1,7 @@
 //! Bounds as text, such as `writes=3,levels=[Leader,All]`. Their keys are the fields of [`Scope`].
 
-use crate::process::suggest;
 use crate::world::scope::Scope;
+use katakv_model_process::suggest;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 

@@ -1,10 +1,10 @@
 //! A scope as a TOML file: what it is for, the scope that it extends, and the bounds in which it differs.
 
 use super::bounds::{self, ScopeError};
-use crate::process::{suggest, text_file};
 use crate::properties::witnesses;
 use crate::world::scope::{Scope, Stop};
 use katakv_core::Limits;
+use katakv_model_process::{suggest, text_file};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 use std::path::Path;

@@ -16,9 +16,9 @@ pub use guarantees::{GUARANTEES, Guarantee};
 pub use sandbox::playable;
 pub use selection::Selection;
 
-use crate::process::suggest;
 use crate::world::scope::Scope;
 use crate::world::scope_set::ScopeSet;
+use katakv_model_process::suggest;
 use std::path::Path;
 use std::sync::LazyLock;
 

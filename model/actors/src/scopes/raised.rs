@@ -1,9 +1,9 @@
 //! What `--with` means for the scopes of a guarantee, which the user has not chosen one by one.
 
 use super::bounds::{self, ScopeError};
-use crate::process::text::joined;
 use crate::world::scope::Scope;
 use katakv_core::Limits;
+use katakv_model_process::text::joined;
 use serde_json::Value;
 
 /// The budgets in which the scopes of a guarantee differ.

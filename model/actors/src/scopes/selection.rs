@@ -2,9 +2,9 @@
 
 use super::bounds::{self, ScopeError};
 use super::{Guarantee, raised, unused};
-use crate::process::terminal::note;
 use crate::world::scope::Scope;
 use katakv_core::Limits;
+use katakv_model_process::terminal::note;
 use std::collections::BTreeMap;
 
 /// Scopes that a user has chosen.

@@ -1,11 +1,11 @@
 //! What a leader knows, one fact a line. The patterns name every field, so a new field does not compile until
 //! it is shown here, too.
 
-use crate::process::text::joined;
 use crate::world::mutation::MemNode;
 use katakv_core::{
     Expiry, Index, Leadership, NodeId, PendingWrite, Progress, Reads, Transfer, Unapplied, WaitingRead,
 };
+use katakv_model_process::text::joined;
 
 /// Describes every field of `leadership`, which is the leader state of `node`.
 pub fn describe(node: &MemNode, leadership: &Leadership) -> Vec<String> {

@@ -11,10 +11,10 @@ pub mod state_table;
 
 use crate::cluster::action::Action;
 use crate::cluster::state::State;
-use crate::process::text::joined;
 use crate::world::client::CLIENT;
 use crate::world::mutation::MemNode;
 use katakv_core::{Input, Role, Timer};
+use katakv_model_process::text::joined;
 use records::record_text;
 
 /// The role and the epoch of a replica, and what keeps it from voting, as a phrase that follows the replica's

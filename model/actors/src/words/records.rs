@@ -1,9 +1,9 @@
 //! Entries, logs, records and messages as text.
 
-use crate::process::text::joined;
 use crate::world::client::{CLIENT, SECOND_CLIENT, TOKEN};
 use crate::world::network::{Envelope, Msg};
 use katakv_core::{Base, Entry, Index, Log, MemLog, Membership, Message, NodeId, Record, Reply};
+use katakv_model_process::text::joined;
 use std::fmt;
 
 /// A log as text: the epoch history of its compacted part, and then one entry a line. For example `(e1..2)`,

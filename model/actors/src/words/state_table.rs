@@ -4,7 +4,6 @@
 use super::leadership;
 use super::records::{log_text, record_text};
 use crate::cluster::state::State;
-use crate::process::text::joined;
 use crate::world::client::Client;
 use crate::world::history::Ack;
 use crate::world::mutation::MemNode;
@@ -13,6 +12,7 @@ use crate::world::router::Router;
 use katakv_core::{
     ClientRecord, Elected, EntryId, HardState, Log, Membership, PeerClaim, Role, Store, Timer, WriteResult,
 };
+use katakv_model_process::text::joined;
 use serde::Serialize;
 use std::fmt;
 

@@ -1,6 +1,5 @@
 //! A replica: the protocol's node, the disk under it, its one timer and its clock.
 
-use crate::process::panic_guard::catch_panic;
 use crate::world::checkpoint;
 use crate::world::digest::{digest, mix};
 use crate::world::disk::{DAMAGE_DEPTH, Disk};
@@ -13,6 +12,7 @@ use katakv_core::{
     Base, Config, Correct, Effect, EntryId, Epoch, Index, Input, MemLog, MemStore, Members, Membership,
     Message, Node, NodeId, PeerClaim, Record, Recovery, SnapshotData, Timer, rebuild, recover,
 };
+use katakv_model_process::panic_guard::catch_panic;
 use katakv_model_proof::refinement::{self, Cause, View};
 use std::sync::Arc;
 

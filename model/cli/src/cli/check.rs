@@ -9,9 +9,9 @@ use super::onward::Prefix;
 use super::own_args::client_steps_hint;
 use super::{FAILURE, USAGE, error, interrupt};
 use katakv_core::Correct;
-use katakv_model_actors::process::terminal::{Progress, note, say};
 use katakv_model_actors::scopes::{Guarantee, Selection};
 use katakv_model_actors::{Scope, scopes};
+use katakv_model_process::terminal::{Progress, note, say};
 use katakv_model_search::check::{ScopeReport, SearchOptions, Stage, Verdict, exit_code};
 use katakv_model_search::check_own::{self, OwnReport};
 use katakv_model_search::guarantee::GuaranteeReport;
@@ -94,7 +94,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         if !report.is_restricted {
             report = report.with_scenarios(prefix.mutant.map_or(&Correct, |mutant| mutant.rules));
         }
-        if reports.len() < scopes.len() || katakv_model_actors::process::interrupt::requested() {
+        if reports.len() < scopes.len() || katakv_model_process::interrupt::requested() {
             report.caveat = Some("the search was interrupted");
         } else if never_triggered.is_some() {
             report.caveat = Some("the mutant was never triggered");
@@ -235,7 +235,7 @@ fn check_safety(
                 (report, found)
             })
             .inspect_err(|_| {
-                katakv_model_actors::process::interrupt::request();
+                katakv_model_process::interrupt::request();
             })
     };
     let restricted = match (args.own.only.is_empty(), prefix.scope_name()) {

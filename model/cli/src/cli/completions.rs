@@ -2,7 +2,7 @@
 
 use clap::CommandFactory;
 use clap_complete::Shell;
-use katakv_model_actors::process::terminal::say;
+use katakv_model_process::terminal::say;
 use std::process::ExitCode;
 
 #[derive(clap::Args)]

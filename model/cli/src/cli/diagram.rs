@@ -3,7 +3,7 @@
 use super::output::{Output, Show, note_servers};
 use super::scope_args::{Limits, With};
 use super::{USAGE, error};
-use katakv_model_actors::process::terminal::say;
+use katakv_model_process::terminal::say;
 use katakv_model_ui::trace_source;
 use std::process::ExitCode;
 

@@ -1,7 +1,7 @@
 //! `golden`.
 
 use super::{FAILURE, error};
-use katakv_model_actors::process::terminal::{Progress, note, say};
+use katakv_model_process::terminal::{Progress, note, say};
 use katakv_model_search::check::{Verdict, exit_code};
 use katakv_model_ui::golden;
 use std::path::{Path, PathBuf};

@@ -1,7 +1,7 @@
 //! Ctrl-C.
 
-use katakv_model_actors::process::interrupt;
-use katakv_model_actors::process::terminal::note;
+use katakv_model_process::interrupt;
+use katakv_model_process::terminal::note;
 use std::process::ExitCode;
 
 /// As shells have it: 128 and the number of the signal.

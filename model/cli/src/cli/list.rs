@@ -1,11 +1,11 @@
 //! `scopes` and `properties`.
 
-use katakv_model_actors::process::terminal::say;
-use katakv_model_actors::process::text::joined;
 use katakv_model_actors::properties::witnesses;
 use katakv_model_actors::{Scope, ScopeSet, properties, scopes};
 use katakv_model_mutants as mutants;
 use katakv_model_mutants::{CaughtBy, guarantees};
+use katakv_model_process::terminal::say;
+use katakv_model_process::text::joined;
 use katakv_model_search::scenarios;
 use katakv_model_ui::diagram::wrap;
 use std::process::ExitCode;

@@ -2,8 +2,8 @@
 
 use super::output::Then;
 use super::{USAGE, error, interrupt, mutant, own_args};
-use katakv_model_actors::process::terminal::{Progress, note, say};
 use katakv_model_mutants as mutants;
+use katakv_model_process::terminal::{Progress, note, say};
 use katakv_model_search::check::{Verdict, exit_code};
 use katakv_model_search::mix::{Mixed, OWN, Plan, blind};
 use katakv_model_search::shard::Shard;

@@ -22,9 +22,9 @@ mod scope_args;
 mod serving;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
-use katakv_model_actors::process::suggest;
-use katakv_model_actors::process::terminal::note;
 use katakv_model_mutants::Mutant;
+use katakv_model_process::suggest;
+use katakv_model_process::terminal::note;
 use katakv_model_ui::help;
 use std::fmt::Display;
 use std::process::ExitCode;

@@ -3,7 +3,7 @@
 use super::{FAILURE, USAGE, error, explore, interrupt};
 use katakv_model::expression::Cel;
 use katakv_model_actors::Scope;
-use katakv_model_actors::process::terminal::note;
+use katakv_model_process::terminal::note;
 use katakv_model_search::own::{Language, Outcome, Own};
 use katakv_model_trace::file::read_visiting;
 use katakv_model_trace::{Claimed, ReplayError};

@@ -1,8 +1,8 @@
 //! `prove`.
 
 use super::{FAILURE, NOT_EXHAUSTED, USAGE, error};
-use katakv_model_actors::process::suggest;
-use katakv_model_actors::process::terminal::{ParallelProgress, say};
+use katakv_model_process::suggest;
+use katakv_model_process::terminal::{ParallelProgress, say};
 use katakv_model_proof as proof;
 use katakv_model_proof::{Counterexample, ProofError, WrongProtocol};
 use katakv_model_search::check::{Verdict, exit_code};

@@ -1,6 +1,6 @@
 //! The types of expressions. A text knows the words that it can be, and a list about how long it gets.
 
-use katakv_model_actors::process::suggest;
+use katakv_model_process::suggest;
 use std::fmt;
 
 /// The error for an unknown `name` of the kind `what`. The message lists all `known` names, because a user of

@@ -4,7 +4,7 @@ use super::parts::text;
 use cel::common::ast::{CallExpr, ComprehensionExpr, Expr, IdedExpr, operators as op};
 use cel::objects::Key;
 use cel::{Context, Value};
-use katakv_model_actors::process::text::joined;
+use katakv_model_process::text::joined;
 
 /// Of a list in which every item has a part in the result, so many are named.
 const ITEMS_MAX: usize = 6;

@@ -2,10 +2,10 @@
 
 use crate::own::{Condition, Moment, Trouble};
 use katakv_core::{EntryId, Log, SessionRead};
-use katakv_model_actors::process::text::joined;
 use katakv_model_actors::words::standing;
 use katakv_model_actors::{Ack, MemNode, Scope, properties, scopes};
 use katakv_model_mutants::Mutant;
+use katakv_model_process::text::joined;
 
 /// A built-in liveness property.
 pub struct BuiltIn {

@@ -13,9 +13,9 @@
 use crate::own::{Condition, Moment};
 use katakv_core::{Effect, Log, Message, NodeId, Timer};
 use katakv_model_actors::cluster::step::Arrival;
-use katakv_model_actors::process::text::joined;
 use katakv_model_actors::world::digest::{digest, mix};
 use katakv_model_actors::{Action, Cluster, Envelope, Msg, Scope, State};
+use katakv_model_process::text::joined;
 use katakv_model_trace::Trace;
 use std::iter;
 use std::sync::Arc;

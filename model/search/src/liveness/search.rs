@@ -8,8 +8,8 @@ use crate::own::Trouble;
 use crate::progress::{POLL, Progress};
 use crate::verdict::Verdict;
 use katakv_model_actors::Action;
-use katakv_model_actors::process::{memory, text::grouped};
 use katakv_model_actors::world::digest::mix;
+use katakv_model_process::{memory, text::grouped};
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 

@@ -3,9 +3,9 @@
 use crate::own::{Condition, Own};
 use crate::recoverability;
 use crate::shrink::{fewer_steps, follow};
-use katakv_model_actors::process::interrupt;
 use katakv_model_actors::properties;
 use katakv_model_actors::{Action, Cluster, Scope, scopes};
+use katakv_model_process::interrupt;
 use katakv_model_trace::{Claimed, Question, Trace};
 use serde_json::Value;
 use std::sync::Arc;

@@ -5,8 +5,8 @@
 //! they do not compound along a chain of searches.
 
 use crate::reached::bounds;
-use katakv_model_actors::process::text::joined;
 use katakv_model_actors::{Action, Cluster, DynRules, Scope, State, scopes};
+use katakv_model_process::text::joined;
 use katakv_model_trace::{Claimed, Trace};
 
 /// The budget of timeouts in the trace of a liveness counterexample. No scope may have more.

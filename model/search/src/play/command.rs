@@ -1,8 +1,8 @@
 //! The sandbox's commands, and their encoding in a URL: `put-quorum_kill-n0_wait_get-n1`.
 
 use katakv_core::{AckLevel, NodeId};
-use katakv_model_actors::process::text::joined;
 use katakv_model_actors::world::nodes::NODES;
+use katakv_model_process::text::joined;
 use std::fmt;
 
 /// The most commands in a game. The limit bounds the cost of a request, which replays all commands in its

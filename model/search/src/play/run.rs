@@ -6,9 +6,9 @@ use super::exchange::Answer;
 use super::game_state::{GameState, leads};
 use katakv_core::session;
 use katakv_core::{AckLevel, NodeId, Reply, RequestBody};
-use katakv_model_actors::process::text::joined;
 use katakv_model_actors::transitions::no_op_request;
 use katakv_model_actors::{Action, CLIENT, Cluster, MemNode, NetworkKind, State, words};
+use katakv_model_process::text::joined;
 
 /// The most follow-up steps of one command. Without a limit, a mutant could exchange messages for ever.
 const FOLLOWING_STEPS_MAX: u16 = 600;

@@ -28,9 +28,9 @@ pub(crate) use drains::Drains;
 
 use crate::shortest;
 use katakv_core::Log;
-use katakv_model_actors::process::text::joined;
 use katakv_model_actors::words::standing;
 use katakv_model_actors::{Action, Cluster, MemNode, NetworkKind, State};
+use katakv_model_process::text::joined;
 use katakv_model_trace::Trace;
 use repair::{Repair, drained};
 use std::ops::ControlFlow;

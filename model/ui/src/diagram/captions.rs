@@ -4,8 +4,8 @@ use super::figure;
 use super::sent_messages::SentMessage;
 use katakv_core::{EntryId, Message, Reply, RequestBody};
 use katakv_model_actors::Msg;
-use katakv_model_actors::process::text::joined;
 use katakv_model_actors::words::records::without_ids;
+use katakv_model_process::text::joined;
 
 /// The label of `sent`, or all its fields if one of the `others` differs from it only in those.
 pub(super) fn label_beside(sent: &SentMessage, others: &[&SentMessage]) -> String {

@@ -5,10 +5,10 @@ use super::sent_messages::SentMessages;
 use super::text::shortened;
 use super::trace_steps::{BandRole, DrawnStep, TakenBy, Told, TraceSteps, sends};
 use katakv_core::{Effect, Input, NodeId, REPLICAS};
-use katakv_model_actors::process::text::joined;
 use katakv_model_actors::words::records::record_text;
 use katakv_model_actors::words::state_table::{NODE_ROWS, StateTable};
 use katakv_model_actors::{Action, CLIENT, ControlInput, MemNode, Msg};
+use katakv_model_process::text::joined;
 
 /// A real value may have a megabyte.
 const LETTERS_MAX: usize = 160;

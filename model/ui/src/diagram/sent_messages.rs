@@ -4,10 +4,10 @@ use super::opaque::{Caption, lane_of};
 use super::recorded::{RecordedStep, short};
 use katakv_core::{Effect, Input, Message, NodeId, RequestId};
 use katakv_model_actors::cluster::step::Step;
-use katakv_model_actors::process::text::joined;
 use katakv_model_actors::words::records::node_name;
 use katakv_model_actors::world::nodes::NODES;
 use katakv_model_actors::{Action, CLIENT, Cluster, Envelope, Msg, NetworkKind, SECOND_CLIENT};
+use katakv_model_process::text::joined;
 
 /// A message that a step has sent, or a batch of client requests.
 pub(super) struct SentMessage {

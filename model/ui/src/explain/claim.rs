@@ -1,8 +1,8 @@
 //! Whether the claim of a trace is violated, and by which values.
 
 use super::{Explained, Explainer, Test};
-use katakv_model_actors::process::text::joined;
 use katakv_model_actors::{Action, State};
+use katakv_model_process::text::joined;
 use katakv_model_search::find::Goal;
 use katakv_model_search::liveness::{Followed, Liveness, Point};
 use katakv_model_search::own::{Condition, Moment, Trouble};

@@ -1,7 +1,7 @@
 //! Two outcomes of a step as sentences: the one with a mistake, and the one without.
 
-use katakv_model_actors::process::text::clauses;
 use katakv_model_actors::words::records::without_ids;
+use katakv_model_process::text::clauses;
 use katakv_model_trace::difference::Difference;
 
 /// In so many topics a difference is told. The later ones mostly follow from the first.

@@ -2,8 +2,8 @@
 
 use super::mistakes::{FAIR_STEPS_MAX, Harm, Taken, Trial, Wrong, attempt, enabled};
 use super::{Explained, Explainer};
-use katakv_model_actors::process::text::{clauses, listed};
 use katakv_model_actors::{Action, State, scopes};
+use katakv_model_process::text::{clauses, listed};
 use katakv_model_search::liveness::{Liveness, Point};
 use katakv_model_search::outline::outline;
 use katakv_model_trace::{Claimed, FairRun, Trace};

@@ -4,9 +4,9 @@ use super::address::{World, link_by_name};
 use super::generated::Test;
 use super::{guarantee, story};
 use crate::diagram::escape;
-use katakv_model_actors::process::text::listed;
 use katakv_model_actors::scopes::{GUARANTEES, Guarantee};
 use katakv_model_mutants::{self as mutants, Mutant};
+use katakv_model_process::text::listed;
 
 pub(super) fn markup(world: &World<'_>, path: &[usize]) -> String {
     let setting = &world.setting;

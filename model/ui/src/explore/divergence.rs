@@ -1,7 +1,7 @@
 //! How real code has differed from the model at the end of a saved trace.
 
 use crate::diagram::escape;
-use katakv_model_actors::process::text_file;
+use katakv_model_process::text_file;
 use serde::{Deserialize, Serialize};
 
 /// Begins the comment with the difference, in a trace that is saved as text.

@@ -1,10 +1,10 @@
 //! The generated tests of the conformance suite, by name. A test of that suite writes and checks `generated.tsv`.
 
 use super::address::{Setting, World};
-use katakv_model_actors::process::suggest;
 use katakv_model_actors::properties::witnesses::{self, Witness};
 use katakv_model_actors::scopes::Guarantee;
 use katakv_model_mutants::Mutant;
+use katakv_model_process::suggest;
 use katakv_model_search::own::Language;
 use katakv_model_trace::Claimed;
 use std::sync::LazyLock;

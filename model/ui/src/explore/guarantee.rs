@@ -6,9 +6,9 @@ use super::story;
 use crate::diagram::escape;
 use crate::{guarantee::bounds, reached};
 use katakv_model_actors::Scope;
-use katakv_model_actors::process::text::listed;
 use katakv_model_actors::scopes::{GUARANTEES, Guarantee};
 use katakv_model_mutants::{self as mutants, CaughtBy, Mutant, guarantees::assignments};
+use katakv_model_process::text::listed;
 use katakv_model_search::scenarios::{self, Scenario};
 use std::collections::BTreeMap;
 

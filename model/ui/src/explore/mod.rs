@@ -50,8 +50,8 @@ pub use generated::Test;
 pub use view::View;
 
 use address::World;
-use katakv_model_actors::process::panic_guard::guard_panic;
 use katakv_model_actors::scopes::Guarantee;
+use katakv_model_process::panic_guard::guard_panic;
 use katakv_model_search::own::Language;
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -5,11 +5,11 @@ use super::{generated, guarantee};
 use crate::diagram::escape;
 use crate::explain::Lacked;
 use crate::{golden, trace_source};
-use katakv_model_actors::process::{suggest, text::joined};
 use katakv_model_actors::properties::witnesses;
 use katakv_model_actors::scopes::GUARANTEES;
 use katakv_model_actors::{ScopeSet, scopes};
 use katakv_model_mutants::{self as mutants, CaughtBy};
+use katakv_model_process::{suggest, text::joined};
 use katakv_model_trace::{Claimed, Question, Trace};
 use std::path::PathBuf;
 

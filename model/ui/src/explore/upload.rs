@@ -2,7 +2,7 @@
 
 use super::json_size::nested_values;
 use super::{Divergence, Setting};
-use katakv_model_actors::process::text_file;
+use katakv_model_process::text_file;
 use katakv_model_trace::{Claimed, file::ReadError};
 use serde::de::IgnoredAny;
 

@@ -2,7 +2,7 @@
 
 use super::tables::{cell, number, table};
 use super::{Edges, Sample};
-use katakv_model_actors::process::text::grouped;
+use katakv_model_process::text::grouped;
 
 /// How the number of a scope's unique states has grown, up to `unique` after `seconds`: a cell with a curve.
 pub(super) fn growth<'a>(samples: impl Iterator<Item = &'a Sample>, seconds: f64, unique: usize) -> String {

@@ -3,9 +3,9 @@
 use super::tables::{cell, classed, name, number, table};
 use super::{PartResult, Report, chart, seeded_bugs};
 use crate::diagram::escape;
-use katakv_model_actors::process::text::grouped;
 use katakv_model_actors::properties;
 use katakv_model_mutants::CaughtBy;
+use katakv_model_process::text::grouped;
 use katakv_model_search::check::Verdict;
 use katakv_model_search::matrix::Matrix;
 use katakv_model_search::mutant_search::MutantResult;

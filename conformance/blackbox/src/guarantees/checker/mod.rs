@@ -13,7 +13,7 @@ use super::answer::{Answer, Outcome, Reply};
 use super::offers::{REPLICAS_MAX, Reads, Setup};
 use super::violation::Guarantee;
 use crate::lines::{EntryId, Level, json};
-use katakv_model_actors::process::text::joined;
+use katakv_model_process::text::joined;
 use reads::{Get, Shown};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -9,7 +9,7 @@ use crate::guarantees::offers::Reads;
 use crate::guarantees::violation::Guarantee;
 use crate::lines::{EntryId, Level, json};
 use crate::printed::printable;
-use katakv_model_actors::process::text::joined;
+use katakv_model_process::text::joined;
 use std::collections::BTreeSet;
 
 /// So many of the latest acknowledged writes have a session that reads, and so many of the oldest that no

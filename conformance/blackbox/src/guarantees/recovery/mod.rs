@@ -21,7 +21,7 @@ use super::schedule::seems_to_lead;
 use super::violation::{Guarantee, Kind, Violation};
 use super::world::World;
 use crate::lines::Level;
-use katakv_model_actors::process::text::grouped;
+use katakv_model_process::text::grouped;
 use katakv_model_search::mix::rng::Rng;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 

@@ -4,8 +4,8 @@ use super::*;
 use crate::guarantees::explore::{Move, YourNode};
 use crate::guarantees::path::Path;
 use crate::tests::path;
-use katakv_model_actors::process::text::joined;
 use katakv_model_actors::world::digest::digest;
+use katakv_model_process::text::joined;
 use katakv_model_search::check;
 use stateright::Model;
 

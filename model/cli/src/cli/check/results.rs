@@ -1,8 +1,8 @@
 //! What `check` has found: as text, as JSON, and as tests for CI systems. All three have the same verdict.
 
 use crate::cli::output::Path;
-use katakv_model_actors::process::text::grouped;
 use katakv_model_mutants::Mutant;
+use katakv_model_process::text::grouped;
 use katakv_model_search::check::{ScopeReport, Verdict};
 use katakv_model_search::guarantee::GuaranteeReport;
 use katakv_model_search::own::Outcome;

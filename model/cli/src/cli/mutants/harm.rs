@@ -3,9 +3,9 @@
 use super::title;
 use crate::cli::{NOT_EXHAUSTED, error, interrupt};
 use katakv_model_actors::Scope;
-use katakv_model_actors::process::terminal::say;
-use katakv_model_actors::process::text::grouped;
 use katakv_model_mutants::Mutant;
+use katakv_model_process::terminal::say;
+use katakv_model_process::text::grouped;
 use katakv_model_search::watchdog::Deadline;
 use katakv_model_trace::{Trace, comment};
 use katakv_model_ui::harm::{Futures, WALKS_MAX};

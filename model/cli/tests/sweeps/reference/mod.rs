@@ -7,9 +7,9 @@ mod predicates;
 mod queries;
 
 use katakv_core::Correct;
-use katakv_model_actors::process::terminal::say;
 use katakv_model_actors::{Scope, ScopeSet, scopes};
 use katakv_model_mutants as mutants;
+use katakv_model_process::terminal::say;
 use katakv_model_search::mix::rng::Rng;
 use katakv_model_search::own::onward;
 use katakv_model_search::random_walks;

@@ -3,8 +3,8 @@
 use super::Figure;
 use super::machine::{entries, entry, part};
 use katakv_core::{EntryId, NodeId, session::Token};
-use katakv_model_actors::process::text::joined;
 use katakv_model_actors::{CLIENT, SECOND_CLIENT, State};
+use katakv_model_process::text::joined;
 
 const OWN: &str = "acknowledged writes";
 

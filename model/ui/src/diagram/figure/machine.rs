@@ -6,8 +6,8 @@ use crate::explain::words_of;
 use katakv_core::{
     Effect, Entry, EntryId, Index, Log, MemLog, Membership, NodeId, Op, Payload, Progress, Role, Timer,
 };
-use katakv_model_actors::process::text::joined;
 use katakv_model_actors::{Ack, Action, MemNode, Replica, State};
+use katakv_model_process::text::joined;
 use serde::Deserialize;
 
 /// What is drawn of each node, besides its role and its log.

@@ -12,8 +12,8 @@ pub(crate) use machine::{Detail, rebuild_id, role, value_of, verb_of, with_verbs
 use super::text::escape;
 use crate::explain::{Explained, words_of};
 use katakv_core::{EntryId, Message, NodeId};
-use katakv_model_actors::process::text::joined;
 use katakv_model_actors::{Action, CLIENT, Cluster, Msg, SECOND_CLIENT, State};
+use katakv_model_process::text::joined;
 use machine::part;
 
 pub(crate) const STYLE: &str = include_str!("figure.css");

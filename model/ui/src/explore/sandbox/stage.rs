@@ -5,9 +5,9 @@
 use crate::diagram::figure::{self, Fault, Figure, token_text};
 use crate::diagram::{escape, message_label};
 use katakv_core::{AckLevel, Input, NodeId, Op, Progress, Reply, RequestBody, RequestId, Role, Store, Timer};
-use katakv_model_actors::process::text::joined;
 use katakv_model_actors::words::records::node_name;
 use katakv_model_actors::{Action, CLIENT, Disks, MemNode, Msg};
+use katakv_model_process::text::joined;
 use katakv_model_search::play::{Answer, Client, Game, GameState, Verb};
 
 /// How many of its latest requests the client shows.

@@ -3,8 +3,8 @@
 //! `println!` panics when stdout is closed, as in `katakv-model scopes | head -1`. [`say`] ends the process
 //! with an error instead, so that a result that nobody has read does not count as a success.
 
-use crate::process::memory;
-use crate::process::text::grouped;
+use crate::memory;
+use crate::text::grouped;
 use std::fmt::Display;
 use std::io::{ErrorKind, IsTerminal, Write};
 use std::sync::Mutex;

@@ -25,7 +25,7 @@ pub fn guard_panic<T>(run: impl FnOnce() -> T) -> Option<T> {
 }
 
 /// What `run` returns, or the message of its panic in one line.
-pub(crate) fn catch_panic<T>(run: impl FnOnce() -> T) -> Result<T, String> {
+pub fn catch_panic<T>(run: impl FnOnce() -> T) -> Result<T, String> {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {
         let default = std::panic::take_hook();
