@@ -1,19 +1,20 @@
-//! The items of a snapshot: rows of a store, each as key and value. Only stores know their format; everybody else
-//! passes them on.
+//! The items of a snapshot: the rows of a store, each with its key. Only stores know the format of a row. All
+//! other code passes the items on unchanged.
 
 use katakv_core::Bytes;
 use serde::de::{Error, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
 
-/// How many items are read at most. A node sends fewer in one page.
+/// The most items that a decoded list may have. A node sends fewer in one page.
 const ITEMS_MAX: usize = 1 << 15;
 
-/// Some items, in one piece of memory: a snapshot has millions. They are encoded as a list of pairs of bytes.
+/// A list of snapshot items. They share one buffer, because a snapshot has millions. The list is encoded as
+/// pairs of byte strings.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Items {
     bytes: Vec<u8>,
-    /// Where the key of each item begins, where its row begins, and where that ends.
+    /// For each item, three offsets into `bytes`: the start of its key, the start of its row, and its end.
     places: Vec<[usize; 3]>,
 }
 
@@ -42,7 +43,7 @@ impl Items {
         self.bytes.len()
     }
 
-    /// What they take in memory.
+    /// The memory that the items and their offsets take.
     pub fn memory_bytes(&self) -> usize {
         self.bytes.len() + size_of_val(&self.places[..])
     }
@@ -63,7 +64,7 @@ impl fmt::Debug for Items {
     }
 }
 
-/// Encoded as [`Bytes`] are.
+/// A borrowed byte string that has the same encoding as [`Bytes`].
 struct Borrowed<'a>(&'a [u8]);
 
 impl Serialize for Borrowed<'_> {

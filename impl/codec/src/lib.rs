@@ -14,14 +14,14 @@ use serde::de::DeserializeOwned;
 /// The largest encoding of a value. Decoding never allocates more than this for a length that it reads.
 pub const VALUE_BYTES_MAX: usize = 8 << 20;
 
-/// Most encodings are shorter. With so much room, the buffer does not grow with each part of the value.
+/// The room that is reserved before encoding. Most values fit, so the buffer need not grow for each field.
 const USUAL_BYTES_MAX: usize = 512;
 
 /// Why bytes cannot be decoded. They come from a defective peer or client, or from a damaged file: refuse
 /// them.
 #[derive(Debug, thiserror::Error)]
 pub enum DecodeError {
-    /// They are not an encoding of such a value.
+    /// The bytes are not an encoding of the expected type.
     #[error("not a valid encoding: {0}")]
     Malformed(#[from] bincode::error::DecodeError),
     /// There are more bytes after the value.
@@ -53,8 +53,8 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
     }
 }
 
-/// Decodes the value at the beginning of `bytes`, and returns how many bytes it takes. It has no limit,
-/// because the bytes are in memory already, and their number bounds what decoding allocates.
+/// Decodes the value at the beginning of `bytes`, and returns it with its encoded length. No size limit
+/// applies: the bytes are in memory already, and their number bounds what decoding allocates.
 pub fn decode_prefix<T: DeserializeOwned>(bytes: &[u8]) -> Result<(T, usize), DecodeError> {
     let decoded = bincode::serde::borrow_decode_from_slice(bytes, bincode::config::standard());
     Ok(decoded?)
