@@ -1,21 +1,21 @@
-//! Ends connections whose other end has vanished without a word: its machine has lost power or its network.
-//! The system would keep them for hours.
+//! Ends connections whose other end has vanished, because its machine has lost power or its network. Without
+//! TCP keepalive, the system would keep them for hours.
 
 use socket2::{SockRef, TcpKeepalive};
 use std::time::Duration;
 use tokio::net::TcpStream;
 
-/// After how long without a byte the system asks the other end whether it is there.
+/// How long a connection is silent before the system sends the first keepalive probe.
 const IDLE: Duration = Duration::from_secs(20);
-/// How long it waits for each answer.
+/// How long the system waits for the answer to each probe.
 const INTERVAL: Duration = Duration::from_secs(10);
-/// How many questions may stay without an answer.
+/// How many probes may go unanswered.
 const RETRIES: u32 = 3;
 /// How long bytes that were sent may stay unacknowledged.
 #[cfg(target_os = "linux")]
 const UNACKNOWLEDGED_MAX: Duration = Duration::from_secs(50);
 
-/// Has the system close the connection within a minute after the other end has vanished.
+/// Makes the system close the connection within a minute after the other end has vanished.
 pub(crate) fn enable(stream: &TcpStream) {
     let keepalive = TcpKeepalive::new()
         .with_time(IDLE)
@@ -26,7 +26,7 @@ pub(crate) fn enable(stream: &TcpStream) {
     #[cfg(target_os = "linux")]
     let enabled = enabled.and_then(|()| socket.set_tcp_user_timeout(Some(UNACKNOWLEDGED_MAX)));
     if let Err(error) = enabled {
-        // It has just been closed.
+        // The connection has just been closed.
         tracing::debug!(%error, "cannot set the keepalive of a connection");
     }
 }

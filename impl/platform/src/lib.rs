@@ -5,8 +5,8 @@
 //!
 //! - `os`: the operating system; `keepalive` is one of its settings; `sending`: how its connections end
 //! - `tcp`: connections and listeners
-//! - `threads`: where work is done that blocks; `outlet`: output that must not block
-//! - `tasks`: one task for each of some things that come and go
+//! - `threads`: runs blocking work; `outlet`: output that must not block
+//! - `tasks`: one task for each key of a changing set
 //! - `mechanism`: what a simulation counts
 //! - `wait`: cheaper ways to wait; `watched`: a value to wait for; `loopback`: addresses for servers on this machine
 
@@ -53,10 +53,10 @@ pub trait Platform: Sync {
     /// Listens at the first of the addresses where that is possible.
     fn bind(&self, addresses: Vec<SocketAddr>) -> BoxFuture<'static, io::Result<Box<dyn TcpListener>>>;
 
-    /// Whether work that blocks gets a thread. Otherwise it is done at once, after [`Platform::disk_latency`].
+    /// Whether blocking work gets a thread. Otherwise it runs inline, after [`Platform::disk_latency`].
     fn has_threads(&self) -> bool;
 
-    /// How long the next operation of the disk takes, if it takes no real time.
+    /// The simulated duration of the next disk operation. `None` if the disk takes real time.
     fn disk_latency(&self, work: DiskWork) -> Option<Duration>;
 
     /// Pending for as long as a simulated disk holds the next operation back.
@@ -64,19 +64,19 @@ pub trait Platform: Sync {
         Poll::Ready(())
     }
 
-    /// Whether a write of diagnosis would not return now. Only a simulation knows.
+    /// Whether writing diagnostic output would block now. Only a simulation knows.
     fn output_blocks(&self) -> bool {
         false
     }
 
-    /// This thread is about to write diagnosis, however long that takes.
+    /// Notes that this thread is about to write diagnostic output, which may block.
     fn writes_output(&self) {}
 
-    /// See [`Mechanism`].
+    /// Notes that the process has reached a [`Mechanism`].
     fn reached(&self, _: Mechanism) {}
 
-    /// The process has made a budget. A simulation checks that nothing of it is `taken` once the clients have
-    /// left.
+    /// Registers a budget of the process. A simulation checks that nothing of it is `taken` once the clients
+    /// have left.
     fn watch_budget(&self, _name: &'static str, _taken: Box<dyn Fn() -> usize + Send>) {}
 
     fn sizes(&self) -> &'static Sizes;
@@ -87,7 +87,7 @@ pub trait Platform: Sync {
 pub struct Sizes {
     /// For how long events may wait before they are written to the event log. A killed process loses them.
     pub events_unwritten_max: Duration,
-    /// The smallest segments of a log: every record fits into one.
+    /// The smallest allowed size of a log segment. Every record fits into a segment of this size.
     pub segment_bytes_min: u64,
     /// The size of a page of a snapshot that is sent to a peer, except for its last item.
     pub transfer_page_bytes: usize,
@@ -100,12 +100,12 @@ pub struct Sizes {
     pub staged_table_bytes: usize,
     /// How many bytes of applied changes may wait for the engine.
     pub memtable_bytes_max: usize,
-    /// How long after a key was removed the store looks whether it can give space back.
+    /// How long after a key's removal the store checks whether it can reclaim disk space.
     pub reclaim_after: Duration,
 }
 
 impl Sizes {
-    /// Those of a real process.
+    /// The sizes of a real process.
     pub const REAL: Sizes = Sizes {
         events_unwritten_max: Duration::from_millis(10),
         segment_bytes_min: (8 << 20) + 256,
@@ -132,7 +132,7 @@ pub fn enter<T>(platform: &'static dyn Platform, work: impl FnOnce() -> T) -> T 
     with_replaced(&CURRENT, platform, work)
 }
 
-/// Does `work` while this thread's `place` has another value. It gets the former one back even after a panic.
+/// Runs `work` with the thread-local `place` set to `value`. Restores the old value, even after a panic.
 pub fn with_replaced<V: Copy, T>(place: &'static LocalKey<Cell<V>>, value: V, work: impl FnOnce() -> T) -> T {
     struct Restore<V: Copy + 'static>(&'static LocalKey<Cell<V>>, V);
 
@@ -155,12 +155,12 @@ pub fn unix_time() -> Duration {
     current().unix_time()
 }
 
-/// The same in milliseconds.
+/// [`unix_time`] in milliseconds.
 pub fn unix_ms() -> u64 {
     u64::try_from(unix_time().as_millis()).unwrap_or(u64::MAX)
 }
 
-/// Randomness.
+/// The random number generator of this thread's platform.
 pub fn rng() -> impl Rng {
     Random
 }

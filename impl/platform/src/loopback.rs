@@ -37,12 +37,13 @@ fn unused_address() -> io::Result<SocketAddr> {
 /// The ports that a process has not used yet.
 struct Ports {
     left: Range<u16>,
-    /// A UDP socket at the first port of a block tells other processes that the block is taken.
+    /// Sockets that claim blocks: a UDP socket at a block's first port tells other processes that it is
+    /// taken.
     claims: Vec<UdpSocket>,
 }
 
 impl Ports {
-    /// Linux chooses its own ports above these.
+    /// All usable ports. Linux chooses its ephemeral ports above this range.
     const ALL: Ports = Ports {
         left: 10_240..32_768,
         claims: Vec::new(),
@@ -57,11 +58,10 @@ impl Ports {
                 };
                 self.claims.push(claim);
             }
-            // It must not listen: a child that another thread starts has it for a moment, and would keep the server out.
-            let (probe, address) = (
-                Socket::new(Domain::IPV4, Type::STREAM, None)?,
-                SocketAddr::from((host, port)),
-            );
+            // The probe only binds, and must not listen. A child process that another thread starts inherits
+            // the socket for a moment, and would keep the server from binding.
+            let probe = Socket::new(Domain::IPV4, Type::STREAM, None)?;
+            let address = SocketAddr::from((host, port));
             probe.set_reuse_address(true)?;
             if unless_in_use(probe.bind(&address.into()))?.is_some() {
                 return Ok(address);

@@ -1,5 +1,5 @@
-//! What a server does only now and then. A simulation counts these, reports those that it never reaches, and aims
-//! faults at some of them.
+//! The mechanisms that a server uses only now and then. A simulation counts them, reports those that it never
+//! reaches, and aims faults at some.
 
 macro_rules! mechanisms {
     ($($mechanism:ident: $name:literal,)*) => {
@@ -52,7 +52,7 @@ mechanisms! {
 }
 
 impl Mechanism {
-    /// It happens now.
+    /// Tells this thread's platform that the mechanism is used now.
     pub fn reached(self) {
         super::current().reached(self);
     }

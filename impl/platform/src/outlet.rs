@@ -9,8 +9,8 @@ use std::{fmt, thread};
 
 type Write = Box<dyn FnMut(&[u8]) + Send>;
 
-/// A bounded queue, and a thread that writes it. Without threads, it is written by the next push after which the
-/// output does not block.
+/// A bounded queue of output, and a thread that writes it. On a platform without threads, the queue is
+/// written by the next push that finds the output unblocked.
 pub struct Outlet {
     writer: Writer,
     waiting: Arc<Waiting>,
@@ -19,7 +19,7 @@ pub struct Outlet {
 
 enum Writer {
     Thread(Sender<Vec<u8>>),
-    /// With the parts that wait.
+    /// No thread: holds the write function, and the parts that wait for it.
     Here(Mutex<(Write, Vec<Vec<u8>>)>),
 }
 
@@ -34,7 +34,7 @@ impl Waiting {
 }
 
 impl Outlet {
-    /// Fails only if the system has no thread left.
+    /// Creates an outlet that passes each part to `write`. Fails only if the system has no thread left.
     pub fn new(
         name: &str,
         bytes_max: usize,
@@ -42,8 +42,9 @@ impl Outlet {
     ) -> std::io::Result<Outlet> {
         let waiting = Arc::<Waiting>::default();
         let writer = if current().has_threads() {
-            let ((sender, parts), waiting) = (channel::<Vec<u8>>(), Arc::clone(&waiting));
-            // Nobody joins it: it may never come back from a write.
+            let (sender, parts) = channel::<Vec<u8>>();
+            let waiting = Arc::clone(&waiting);
+            // The thread is never joined, because a write may block for ever.
             thread::Builder::new().name(name.to_owned()).spawn(move || {
                 for part in parts {
                     write(&part);
@@ -71,7 +72,7 @@ impl Outlet {
         *waiting += part.len();
         drop(waiting);
         match &self.writer {
-            // It fails only if the thread has panicked.
+            // Sending fails only if the thread has panicked.
             Writer::Thread(sender) => drop(sender.send(part)),
             Writer::Here(here) => here.lock().unwrap_or_else(PoisonError::into_inner).1.push(part),
         }
@@ -92,7 +93,7 @@ impl Outlet {
 
     /// Waits until everything is written, but no longer than `within`.
     pub fn drain(&self, within: Duration) {
-        // A simulated process ends with all of its output.
+        // A simulated process writes all of its output before it ends.
         enter(&Os, || self.write_here());
         let Waiting(_, written) = &*self.waiting;
         drop(written.wait_timeout_while(self.waiting.bytes(), within, |bytes| *bytes > 0));

@@ -1,4 +1,4 @@
-//! Lets a server wait until the system has sent what it has written.
+//! Lets a server wait until the system has sent all bytes that the server has written to a socket.
 //!
 //! The system keeps bytes for as long as the other end has no room for them. If the socket is closed by then,
 //! and the other end sends anything, the system resets the connection and drops those bytes.

@@ -1,9 +1,9 @@
-//! One task for each of some things that come and go.
+//! Runs one task for each key of a changing set.
 
 use std::collections::BTreeMap;
 use tokio::task::{AbortHandle, JoinSet};
 
-/// They end when this is dropped.
+/// A set of tasks, one for each key. Dropping the set aborts them.
 pub struct Tasks<K> {
     all: JoinSet<()>,
     running: BTreeMap<K, AbortHandle>,
@@ -22,7 +22,7 @@ impl<K: Ord> Tasks<K> {
         self.running.entry(key).or_insert_with(|| self.all.spawn(task()));
     }
 
-    /// Ends the tasks of all but the `wanted` keys, and returns theirs.
+    /// Aborts the tasks whose keys are not `wanted`, and returns those keys.
     pub fn keep_only(&mut self, wanted: &[K]) -> Vec<K> {
         let others = self.running.extract_if(.., |key, _| !wanted.contains(key));
         others
@@ -31,7 +31,7 @@ impl<K: Ord> Tasks<K> {
             .collect()
     }
 
-    /// Waits for `change`. If a task panics meanwhile, so does this.
+    /// Waits for `change`. If a task panics meanwhile, this function resumes the panic.
     pub async fn run_until(&mut self, change: impl Future) {
         let mut change = std::pin::pin!(change);
         loop {

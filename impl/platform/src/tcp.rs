@@ -14,7 +14,7 @@ pub type ReadHalf = Box<dyn AsyncRead + Send + Unpin>;
 /// end has room for all that was written, so its caller needs a deadline.
 pub type WriteHalf = Box<dyn AsyncWrite + Send + Unpin>;
 
-/// Both directions in one.
+/// A connection that can be both read and written.
 pub trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> Duplex for S {}
@@ -23,7 +23,8 @@ pub trait TcpStream: Send {
     /// The address of this end.
     fn local_addr(&self) -> io::Result<SocketAddr>;
 
-    /// From now on small frames leave at once, and the connection ends when the other end vanishes.
+    /// Sets `TCP_NODELAY`, so that small frames leave at once, and enables keepalive, so that the connection
+    /// ends when the other end vanishes.
     fn prepare(&self) -> io::Result<()>;
 
     fn into_halves(self: Box<Self>) -> (ReadHalf, WriteHalf);

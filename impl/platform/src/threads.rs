@@ -1,4 +1,4 @@
-//! Where work is done that blocks: on a thread, or at once if the platform has no threads.
+//! Runs blocking work: on a thread, or inline if the platform has no threads.
 
 use super::current;
 use std::future::poll_fn;
@@ -16,7 +16,7 @@ pub enum DiskWork {
     Other,
 }
 
-/// How long the disk takes: a simulation waits here, and may lose its power then.
+/// Waits for the latency of a simulated disk. The simulated machine may lose power during the wait.
 pub async fn disk_latency(work: DiskWork) {
     if let Some(latency) = current().disk_latency(work) {
         tokio::time::sleep(latency).await;
@@ -36,7 +36,7 @@ pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'stat
     }
 }
 
-/// Work that has begun. Dropping it waits for the end.
+/// A handle to work that [`begin`] has started. Dropping the handle waits until the work has ended.
 #[derive(Debug)]
 pub struct Begun<T>(Option<Work<T>>);
 
@@ -78,8 +78,8 @@ impl<T> Drop for Begun<T> {
     }
 }
 
-/// A task with a thread of its own, because it blocks. Dropping this ends the task when it next has to
-/// wait, and waits for that.
+/// A task that blocks, and so has a thread of its own. Dropping this handle stops the task the next time that
+/// it has to wait, and blocks until then.
 #[derive(Debug)]
 pub struct BackgroundTask(Place);
 
@@ -89,12 +89,12 @@ enum Place {
         stop: Arc<Notify>,
         _thread: Begun<()>,
     },
-    /// Without threads it is a task like all others.
+    /// An ordinary tokio task, on a platform without threads.
     Task(AbortHandle),
 }
 
 impl BackgroundTask {
-    /// Fails only if the system has no thread left.
+    /// Starts `task` in the background. Fails only if the system has no thread left.
     pub fn spawn(name: &str, task: impl Future<Output = ()> + Send + 'static) -> io::Result<BackgroundTask> {
         if !current().has_threads() {
             return Ok(BackgroundTask(Place::Task(tokio::spawn(task).abort_handle())));

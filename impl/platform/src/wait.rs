@@ -1,4 +1,4 @@
-//! Ways to wait that cost less than the usual ones: on the path that every request takes, or in the build.
+//! Ways to wait that cost less than the usual ones, either for each request or in compile time.
 
 use crate::tcp::BoxFuture;
 use std::future::poll_fn;
@@ -10,7 +10,8 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::error::Elapsed;
 
-/// As [`tokio::time::timeout`], for a future that is mostly ready at once. Then it needs no clock and no timer.
+/// Like [`tokio::time::timeout`], but needs no clock and no timer if the future is ready at once. Use it for
+/// futures that usually are.
 pub async fn timeout<F: Future>(within: Duration, mut future: Pin<&mut F>) -> Result<F::Output, Elapsed> {
     match poll_fn(|context| Poll::Ready(future.as_mut().poll(context))).await {
         Poll::Ready(output) => Ok(output),
@@ -18,8 +19,8 @@ pub async fn timeout<F: Future>(within: Duration, mut future: Pin<&mut F>) -> Re
     }
 }
 
-/// Polls `future` only when it has asked for that. Otherwise `select!` would poll it each time that another branch
-/// wakes the task.
+/// Polls `future` again only after its own waker was called. Otherwise `select!` would poll it each time that
+/// another branch wakes the task.
 pub async fn seldom<F: Future>(future: F) -> F::Output {
     let mut future = pin!(future);
     let mut last: Option<Arc<Wakeup>> = None;
@@ -39,10 +40,11 @@ pub async fn seldom<F: Future>(future: F) -> F::Output {
     .await
 }
 
-/// Runs a server, and tells it when `stop` has resolved.
+/// Runs `server`, and passes it a future that resolves once `stop` has.
 ///
-/// The crate that awaits an `async fn` compiles it, and a generic one once for each type. So a server returns a boxed future from
-/// a function that is neither, and only this is compiled by its callers.
+/// The crate that awaits an `async fn` compiles it, and a generic one once for each type. So a server returns
+/// a boxed future from a function that is neither async nor generic, and its callers compile only this
+/// wrapper.
 pub async fn serve_until<T>(
     stop: impl Future<Output = ()>,
     server: impl FnOnce(BoxFuture<'static, ()>) -> BoxFuture<'static, T>,
@@ -57,7 +59,7 @@ pub async fn serve_until<T>(
     serving.await
 }
 
-/// Wakes a task, and remembers that.
+/// A waker that wakes a task, and records that it has done so.
 struct Wakeup {
     is_due: AtomicBool,
     task: Waker,
@@ -70,12 +72,12 @@ impl Wake for Wakeup {
     }
 }
 
-/// The task that waits for a change of some locked state, if there is one. It belongs into that state.
+/// The task that waits for a change of some locked state, if any. Keep the waiter inside that state.
 #[derive(Debug, Default)]
 pub struct Waiter(Option<Waker>);
 
 impl Waiter {
-    /// The task waits from now on.
+    /// Registers the current task to be woken, and returns `Pending`.
     pub fn wait<T>(&mut self, context: &Context<'_>) -> Poll<T> {
         if !self
             .0
@@ -87,7 +89,7 @@ impl Waiter {
         Poll::Pending
     }
 
-    /// The state has changed.
+    /// Wakes the waiting task, if any. Call this when the state has changed.
     pub fn wake(&mut self) {
         if let Some(waker) = self.0.take() {
             waker.wake();

@@ -1,9 +1,10 @@
-//! A value for which tasks wait. `tokio::sync::watch` wakes them in a random order, which no seed of a simulation decides.
+//! A value whose changes tasks can wait for. `tokio::sync::watch` is not used, because it wakes tasks in a
+//! random order that a simulation's seed does not control.
 
 use parking_lot::{RecursiveRwLock, RecursiveRwLockReadGuard};
 use tokio::sync::Notify;
 
-/// See the module.
+/// A shared value that wakes the waiting tasks when it changes.
 #[derive(Debug, Default)]
 pub struct Watched<T> {
     value: RecursiveRwLock<T>,
@@ -18,12 +19,12 @@ impl<T> Watched<T> {
         }
     }
 
-    /// Nobody can change it while the result is kept.
+    /// Returns a read guard for the value. Nobody can change the value while the guard is held.
     pub fn now(&self) -> RecursiveRwLockReadGuard<'_, T> {
         self.value.read()
     }
 
-    /// `change` returns whether it has changed anything.
+    /// Applies `change` to the value. Wakes the waiting tasks if `change` returns `true`.
     pub fn change(&self, change: impl FnOnce(&mut T) -> bool) {
         if change(&mut self.value.write()) {
             self.changed.notify_waiters();
