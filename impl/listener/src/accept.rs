@@ -11,14 +11,14 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-/// The pause after a failure. It may be "too many open files", which passes when connections end.
+/// The pause after `accept` fails. The error may be "too many open files", which passes when connections end.
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// How often the log says at most why a connection is closed.
+/// The shortest time between two warnings about closed connections.
 const WARNING_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Accepts connections until `closing` resolves, and has `serve` serve them. Returns when all of them have
-/// ended. Dropping the future closes them.
+/// Accepts connections until `closing` resolves, and calls `serve` for each. Returns when all connections
+/// have ended. Dropping the future closes them.
 pub async fn run<F>(
     listener: Listener,
     places: &Places,
@@ -50,11 +50,13 @@ pub async fn run<F>(
         let Some(place) = places.enter(&connection) else {
             continue;
         };
-        let (serving, warned) = (serve(socket, connection, place), Arc::clone(&warned));
+        let serving = serve(socket, connection, place);
+        let warned = Arc::clone(&warned);
         connections.spawn(async move {
             match serving.await {
                 Ok(()) => {}
-                // Clients must not be able to fill the log. The metrics count these.
+                // Do not warn of these errors: clients must not be able to fill the log. The metrics count
+                // them.
                 Err(
                     error @ (ConnectionError::Idle
                     | ConnectionError::Stalled

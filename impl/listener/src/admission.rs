@@ -7,7 +7,7 @@ use katakv_wire::wire::limits::{self, kib};
 use std::sync::Arc;
 use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
 
-/// The budgets. A permit is a share of one; dropping it returns the share.
+/// The budgets for work in progress. A permit is a share of one budget, and dropping it returns the share.
 #[derive(Debug)]
 pub struct Admission {
     /// Connections from peers.
@@ -50,18 +50,18 @@ impl Default for Admission {
 }
 
 impl Admission {
-    /// A share for executing a request, if there is one left.
+    /// Takes the share of a budget that `request` needs to execute. `None` if that budget has no room.
     pub fn admit(&self, request: &ClientRequest) -> Option<OwnedSemaphorePermit> {
         let (budget, bytes) = match request {
             ClientRequest::Partition { body, .. } => match (body.write_level(), body) {
                 (Some(AckLevel::All), _) => (&self.writes_at_all, body.bytes()),
                 (Some(AckLevel::Leader | AckLevel::Quorum), _) => (&self.writes, body.bytes()),
-                // Replies have a budget of their own. A read may wait, and must not keep room for them.
+                // A read reserves no room for its reply, because it may wait. Replies have their own budget.
                 (None, _) => (&self.reads, body.bytes()),
             },
             ClientRequest::Quarantine { .. } => (&self.reads, limits::QUARANTINE_BYTES_MAX),
             ClientRequest::SnapshotPage { .. } => (&self.reads, bounds::SNAPSHOT_PAGE_BYTES),
-            // Few and small, and needed most when there is no room.
+            // These requests take no share: they are few and small, and needed most under overload.
             ClientRequest::Status
             | ClientRequest::Watch { .. }
             | ClientRequest::TransferLeadership { .. } => return try_acquire(&self.reads, 0),
@@ -70,7 +70,7 @@ impl Admission {
     }
 }
 
-/// A share of `budget`, if there is one left.
+/// Takes `size` permits from `budget`. `None` if too few are left.
 pub fn try_acquire(budget: &Arc<Semaphore>, size: u32) -> Option<OwnedSemaphorePermit> {
     Arc::clone(budget).try_acquire_many_owned(size).ok()
 }

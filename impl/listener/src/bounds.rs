@@ -1,20 +1,20 @@
-//! The bounds on connections that nobody has to configure, for nodes and routers. The others are in
+//! The fixed bounds on the connections of nodes and routers. The configurable ones are in
 //! [`ConnectionBounds`](super::capacity::ConnectionBounds).
 
 use katakv_core::limits;
 use std::time::Duration;
 
-/// Connections from peers: one from each of at most 29, and older ones that are about to end. They have their
-/// own limit, so that clients cannot stop the replication.
+/// The most connections from peers: one from each of up to 29 peers, and older ones that are about to end.
+/// Peers have their own limit, so that clients cannot stop the replication.
 pub(crate) const PEERS_MAX: usize = 48;
-/// Connections beyond the places for clients that have not sent their hello. Peers are among them.
+/// How many new connections may wait to send their hello while all client slots are taken. Some may be peers.
 pub(crate) const ARRIVING_MAX: usize = 64;
-/// How long such a connection may take to send it, if others arrive.
+/// How long a connection without a slot may take to send its hello before a newer one can evict it.
 pub(crate) const ARRIVING_KEPT_FOR: Duration = Duration::from_millis(100);
-/// Connections without a place that get a last reply. Further ones are closed at once.
+/// How many connections without a slot may be getting a last reply. Further ones are closed at once.
 pub(crate) const LEAVING_MAX: usize = 64;
-/// For how long an idle connection keeps its place, even if others need it. If all clients are more active than
-/// that, a new one is answered "busy".
+/// How long an idle connection keeps its slot, even if others need it. If no client has been idle for that
+/// long, a new client is answered "busy".
 pub const PLACE_KEPT_FOR: Duration = Duration::from_secs(1);
 /// For how long a connection without progress keeps the memory of its requests or replies, even if others need it.
 pub const MEMORY_KEPT_FOR: Duration = Duration::from_millis(250);
@@ -31,14 +31,14 @@ pub const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 pub(crate) const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a client may take to close its connection after a `GoAway`.
 pub(crate) const GO_AWAY_TIMEOUT: Duration = Duration::from_secs(3);
-/// A server that stops, and has sent all answers to a client of Redis, waits for that client to close the
-/// connection only until it has been silent for so long.
+/// How long a Redis client may be silent before a stopping server stops waiting for it to close the
+/// connection. The wait begins once the server has sent all replies.
 pub const LINGER_SILENCE: Duration = Duration::from_millis(200);
 /// How long a server that stops waits for a client to take its replies. Nobody else is served meanwhile.
 pub const STOP_PATIENCE: Duration = Duration::from_millis(500);
 
-/// How long a client's frame may be. It is more than any valid one, so that a value which is slightly too
-/// long gets an error and not a closed connection.
+/// The longest frame that a client may send. It exceeds any valid frame, so that a value which is slightly
+/// too long gets an error and not a closed connection.
 pub const CLIENT_FRAME_BYTES_MAX: usize = 2 * limits::VALUE_BYTES_MAX;
 /// Requests are read in parts of this size. Memory for each part but the first is taken from the budget when
 /// the part before it has arrived. So small requests never wait, and an announced length takes no memory.
@@ -46,12 +46,13 @@ pub const FRAME_PART_BYTES: usize = 64 << 10;
 /// A reply up to this size takes no memory from the budget, if no other reply of its connection waits
 /// or is being written.
 pub(crate) const SMALL_REPLY_BYTES_MAX: usize = 4 << 10;
-/// How often a request looks again whether there is memory for its next part.
+/// How often a partly read request checks whether there is memory for its next part.
 pub const ROOM_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
-/// All requests in flight, in KiB; each is rounded up. Reads, writes, and writes at level `all` have this
-/// much each. Writes wait while there is no majority, and those at level `all` while a follower is away:
-/// neither may block the others. A write that was acknowledged at level `leader` is in flight until it is applied.
+/// The budget for requests in flight, in KiB. Each request is rounded up. Reads, writes, and writes at level
+/// `all` each have such a budget, so that they cannot block each other: writes wait while there is no
+/// majority, and those at level `all` while a follower is away. A write that was acknowledged at level
+/// `leader` is in flight until it is applied.
 pub const REQUESTS_KIB_MAX: usize = 64 << 10;
 /// The size of a page of a snapshot that a client reads, except for its last item.
 pub const SNAPSHOT_PAGE_BYTES: usize = 256 << 10;

@@ -6,10 +6,10 @@ use tokio::io::{AsyncBufRead, AsyncBufReadExt};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 
-/// A signal that is given once. A clone is the same one.
+/// The signal that connections have to end. It is given once, and clones share it.
 ///
-/// It is a semaphore without permits. That wakes those who wait in their order, so a simulation repeats; the watch
-/// channel of tokio wakes them in a random one.
+/// The signal is a semaphore without permits, which wakes its waiters in order, so a simulation is
+/// repeatable. Tokio's watch channel would wake them in random order.
 #[derive(Clone, Debug)]
 pub struct Closing {
     signal: Arc<Semaphore>,
@@ -26,18 +26,18 @@ impl Default for Closing {
 }
 
 impl Closing {
-    /// Connections have to end from now on.
+    /// Signals that connections have to end.
     pub fn begin(&self) {
         self.began.get_or_init(Instant::now);
         self.signal.close();
     }
 
-    /// Resolves when they have to.
+    /// Resolves once [`Closing::begin`] has been called.
     pub async fn begun(&self) {
         let _ = self.signal.acquire().await;
     }
 
-    /// For how long they have had to, if they have.
+    /// The time since the first call of [`Closing::begin`], if there was one.
     pub fn elapsed(&self) -> Option<Duration> {
         self.began.get().map(Instant::elapsed)
     }

@@ -24,25 +24,25 @@ pub enum ConnectionError {
     /// The other end runs a release that this one does not talk to. The message says what to upgrade.
     #[error(transparent)]
     Version(#[from] VersionMismatch),
-    /// It sent no hello in time.
+    /// The other end sent no hello in time.
     #[error("no hello in time")]
     HelloTimeout,
-    /// It belongs to another cluster. Correct the configuration of one of the two.
+    /// The peer belongs to another cluster. Correct the configuration of one of the two nodes.
     #[error("it belongs to cluster {found:?}, this node to {own:?}")]
     WrongCluster { own: ClusterId, found: ClusterId },
-    /// It wants to reach another node. Correct the addresses in its configuration.
+    /// The peer wants to reach another node. Correct the addresses in its configuration.
     #[error(
         "{from} wants to reach {to}, and this is {own}: its `nodes` are out of order. Correct its configuration"
     )]
     WrongNode { own: NodeId, from: NodeId, to: NodeId },
-    /// It says that it is a node, and its certificate is that of somebody else.
+    /// The other end claims to be a node, but shows somebody else's certificate.
     #[error("it says that it is {from}, but its certificate is that of {holder}")]
     Impostor { from: NodeId, holder: Holder },
-    /// It says that it is a node, but that node was removed, or shares no partition with this one. Stop it, or correct
-    /// the configuration of one of them.
+    /// The other end claims to be a node that was removed, or that shares no partition with this one. Stop
+    /// that node, or correct the configuration of one of the two.
     #[error("{0} is not a peer")]
     NotAPeer(NodeId),
-    /// Too many connections of its kind are open.
+    /// Too many connections of this kind are open.
     #[error("too many connections")]
     TooManyConnections,
     /// The same peer has opened another connection.
@@ -51,26 +51,26 @@ pub enum ConnectionError {
     /// A peer's first frame after its hello does not say which history its data belongs to.
     #[error("it has not introduced itself")]
     NoIntroduction,
-    /// It sent a message for a partition that does not exist.
+    /// The peer sent a message for a partition that does not exist.
     #[error("there is no partition {0}")]
     NoSuchPartition(Partition),
-    /// It has sent no request for long, or another client needs its place.
+    /// The client has sent no request for a long time, or another client needs its slot.
     #[error("it is idle")]
     Idle,
-    /// It holds memory without progress, and another client needs that.
+    /// The connection holds memory without making progress, and another client needs that memory.
     #[error("it makes no progress, and others need its memory")]
     Stalled,
     /// A node connected to a router. Its configuration names the router's address as that of a peer: correct
     /// it.
     #[error("a node connected; routers talk to clients only")]
     NotAClient,
-    /// It has begun a frame and does not complete it.
+    /// The other end has begun a frame and does not complete it.
     #[error("it does not complete a frame")]
     IncompleteFrame,
-    /// It sent a message that no well-behaved peer sends. The log has the details.
+    /// The peer sent a message that no well-behaved peer sends. The log has the details.
     #[error("refused by the protocol")]
     Refused,
-    /// It does not read what is sent to it.
+    /// The other end does not read what is sent to it.
     #[error("it does not read what is sent to it")]
     WriteTimeout,
     /// The node is stopping.

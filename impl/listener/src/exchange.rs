@@ -1,5 +1,5 @@
-//! A client's connection, to a node or a router: after its hello, requests one way and replies the other, in any
-//! order.
+//! Serves a client's connection to a node or a router, after the hello. Requests come in and replies go out,
+//! in any order.
 
 use super::bounds;
 use super::capacity::budget::Share;
@@ -25,19 +25,19 @@ pub type Reader = BufReader<ReadHalf>;
 
 /// The size of the read buffer.
 pub const READ_BYTES: usize = 64 << 10;
-/// How many bytes one write has at least, if there are so many, before further replies wait for the next.
+/// Queued replies are gathered into one write until it has this many bytes. The rest wait for the next write.
 pub const WRITE_BYTES: usize = 256 << 10;
 /// How often a busy connection says that it makes progress.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 
-/// What answers the requests of a client.
+/// Answers the requests of a client.
 pub trait Service: Sync {
     /// How many requests of one connection may be in flight, with the replies that are not sent yet. Further
     /// ones are not read.
     const IN_FLIGHT_MAX: usize;
 
-    /// Has a request answered. If it is large, it holds the `memory` that it takes. What takes time is spawned into
-    /// `tasks`, which end with the connection.
+    /// Starts to answer a request. `memory` is a large request's share of the memory budget. Slow work is
+    /// spawned into `tasks`, which end with the connection.
     fn handle(&self, frame: ClientFrame, memory: Vec<Share>, reply: ReplyPermit, tasks: &mut JoinSet<()>);
 
     /// Resolves when connections have to end.
@@ -59,9 +59,9 @@ pub async fn serve<S: Service>(
 ) -> Result<(), ConnectionError> {
     let place = match place {
         Place::Taken(place) => place,
-        // It has sent its first requests together with its hello. They are not executed.
+        // No slot is free. The requests that the client sent together with its hello are not executed.
         Place::Arriving(share) => {
-            // Others may arrive while this one leaves.
+            // Free the arrival slot, so that other connections can arrive while this one leaves.
             let leaving = capacity.places.leave();
             drop(share);
             if leaving.is_some() {
@@ -81,7 +81,7 @@ pub async fn serve<S: Service>(
         read = read(&mut reader, permits, (connection, &place), capacity, service, &mut tasks) => {
             read.map(|()| false)?
         }
-        // A request that it has begun to read is not executed.
+        // A partly read request is not executed.
         () = seldom(service.closing()) => true,
         closed = seldom(connection.closing()) => {
             leaving = capacity.places.leave();
@@ -142,7 +142,8 @@ async fn send_go_away(
     }
 }
 
-/// Waits for something that only the client can hold up: for `most`, but not for long once the server stops.
+/// Waits for `done`, which only the client can hold up. Returns `None` after `most`, or after a short wait
+/// once the server stops.
 async fn wait_for_client<T>(
     most: Duration,
     service: &impl Service,
@@ -169,7 +170,7 @@ async fn read(
     tasks: &mut JoinSet<()>,
 ) -> Result<(), ConnectionError> {
     let mut last_progress = Instant::now();
-    // To postpone a timer costs less than a new one for each request.
+    // Resetting one timer costs less than creating one for each request.
     let mut idle = pin!(sleep(capacity.idle_timeout));
     loop {
         permits.wait_for_room().await;
@@ -225,7 +226,7 @@ impl Incoming {
         Ok(())
     }
 
-    /// Waits until there is so much memory, and takes it.
+    /// Waits until the budget has room for `bytes`, and takes them.
     pub async fn take(&mut self, bytes: usize, connection: &Arc<ConnectionHandle>, capacity: &Capacity) {
         loop {
             if let Some(share) = capacity.incomplete_requests.take(connection, bytes) {
@@ -251,7 +252,7 @@ async fn read_request(
         let length = frame::read_length(reader, bounds::CLIENT_FRAME_BYTES_MAX).await?;
         let Some(length) = length else { return Ok(None) };
         let mut incoming = Incoming::default();
-        // The id comes first. It says whether the client wants to hear that the rest is arriving.
+        // Read the id first: it says whether the client wants signs of progress while the rest arrives.
         let id_bytes = progress::ID_BYTES.min(length);
         incoming.read(reader, id_bytes, connection, capacity).await?;
         if let Ok(id) = codec::decode(&incoming.bytes) {
@@ -273,9 +274,10 @@ async fn write(
     mut replies: Replies,
     service: &impl Service,
 ) -> Result<WriteHalf, ConnectionError> {
-    let (mut buffer, mut memory) = (Vec::new(), Vec::new());
+    let mut buffer = Vec::new();
+    let mut memory = Vec::new();
     while let Some(first) = replies.next().await {
-        // The replies that have come since go with it.
+        // Send all replies that are already queued in the same write.
         let mut next = Some(first);
         while let Some(reply) = next {
             frame::encode(&mut buffer, &reply.frame);

@@ -11,22 +11,23 @@ use tokio::sync::watch;
 pub enum CloseReason {
     /// The peer sent what no correct peer sends.
     Refused,
-    /// The same peer has opened another one.
+    /// The same peer has opened another connection.
     Replaced,
-    /// It is idle, and another client needs its place.
+    /// The connection is idle, and another client needs its slot.
     Idle,
-    /// It makes no progress, and another client needs its memory.
+    /// The connection makes no progress, and another client needs its memory.
     Stalled,
 }
 
 /// A connection that others may close.
 #[derive(Debug)]
 pub struct ConnectionHandle {
-    /// Counts up in the order in which this process accepts connections. A node relies on that order for its peers' starts.
+    /// Increases in the order in which this process accepts connections. A node relies on that order to tell
+    /// a peer's later incarnation from an earlier one.
     pub id: u64,
-    /// The other end.
+    /// The address of the other end.
     pub addr: SocketAddr,
-    /// What arrives on it.
+    /// Tracks the bytes that arrive on the connection.
     pub inflow: Inflow,
     closed: watch::Sender<Option<CloseReason>>,
 }
@@ -42,9 +43,10 @@ impl ConnectionHandle {
         }
     }
 
-    /// Closes it soon. What it has sent and is still queued must be ignored.
+    /// Asks the connection to close soon. Whatever arrived on it and is still queued must be ignored.
     pub fn close(&self, why: CloseReason) {
-        // The first reason counts. But an idle connection may take its time, and a stalled one may not.
+        // The first reason wins, except over `Stalled`: an idle connection may take its time to close, but a
+        // stalled one may not.
         self.closed.send_if_modified(|closed| {
             let counts = closed.is_none() || why == CloseReason::Stalled;
             if counts {
@@ -58,12 +60,12 @@ impl ConnectionHandle {
         self.closed.borrow().is_some()
     }
 
-    /// Resolves when it is closed.
+    /// Resolves with the reason once [`ConnectionHandle::close`] has been called.
     pub async fn closing(&self) -> ConnectionError {
         self.closed_as(|_| true).await
     }
 
-    /// Resolves when it is closed because it holds memory without progress.
+    /// Resolves when the connection is closed because it holds memory without progress.
     pub(crate) async fn stalled(&self) -> ConnectionError {
         self.closed_as(|reason| reason == CloseReason::Stalled).await
     }

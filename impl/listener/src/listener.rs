@@ -23,17 +23,17 @@ pub struct SocketFile(PathBuf);
 
 /// An address at which a server cannot listen. Free it, or choose another one.
 #[derive(Debug, thiserror::Error)]
-#[error("cannot listen at {address}: {why}. {}", next(why))]
+#[error("cannot listen at {address}: {why}. {}", advice(why))]
 pub struct ListenError {
     /// The address.
     pub address: Address,
-    /// What the system said.
+    /// The operating system's error.
     #[source]
     pub why: io::Error,
 }
 
-/// What to do about it.
-fn next(why: &io::Error) -> &'static str {
+/// Tells the operator what to do about the error `why`.
+fn advice(why: &io::Error) -> &'static str {
     match why.kind() {
         io::ErrorKind::AddrNotAvailable => {
             "This machine has no such address. Name one that it has: --listen may differ from the node's address in \
@@ -65,7 +65,7 @@ impl Listener {
         Ok(listeners)
     }
 
-    /// Where it listens, with the port that the system has chosen.
+    /// The listener's address, with the port that the system has chosen.
     pub fn address(&self) -> io::Result<Address> {
         match self {
             Listener::Tcp(listener) => listener.local_addr().map(Address::Ip),
@@ -113,7 +113,7 @@ async fn bind_unix(path: &Path) -> io::Result<Listener> {
 
 impl Drop for SocketFile {
     fn drop(&mut self) {
-        // If it is gone already, so much the better.
+        // Ignore the error: the file may be gone already.
         let _ = fs::remove_file(&self.0);
     }
 }

@@ -33,11 +33,11 @@ pub enum Purpose {
         from: NodeId,
         to: NodeId,
     },
-    /// This one request.
+    /// The connection carries only this request about upgrades.
     Upgrade(UpgradeFrame),
 }
 
-/// Accepts a connection and reads its first frames. `None` if it ends before.
+/// Accepts a connection and reads its first frames. `None` if the connection ends before they arrive.
 pub async fn open(
     socket: Socket,
     credentials: Option<&Credentials>,
@@ -73,11 +73,12 @@ async fn read(reader: &mut Reader, writer: &mut WriteHalf) -> Result<Option<Purp
             Hello::Peer { .. } => Err(FrameError::NoGreeting.into()),
         };
     }
-    // Also to a program that cannot read it: the frame's version tells it why the connection ends.
+    // Greet even a program that cannot read the greeting: the frame's version tells it why the connection
+    // ends.
     Greeting::OWN.send(writer).await?;
     let greeting: Greeting = match first.decode_as(UPGRADES) {
         Err(error @ FrameError::UnknownVersion { .. }) => {
-            // To close with unread bytes would reset the connection, and the greeting might be lost.
+            // Closing with unread bytes would reset the connection, and the greeting might be lost.
             let _ = timeout(
                 bounds::LAST_WORDS_TIMEOUT,
                 tokio::io::copy(reader, &mut tokio::io::sink()),
@@ -88,7 +89,8 @@ async fn read(reader: &mut Reader, writer: &mut WriteHalf) -> Result<Option<Purp
         decoded => decoded?,
     };
     if let Err(mismatch) = Greeting::OWN.agree(greeting) {
-        // A release that is too old may share a version, and so go on. If it asks a question, the reply says why it is refused.
+        // A release that is too old may still share a wire version, and so keep sending. If it sends an
+        // upgrade request, the reply says why it is refused.
         if SPOKEN.agree(greeting.speaks).is_some()
             && let Ok(Some(second)) = frame::read_any(reader, REQUEST_BYTES_MAX).await
             && second.version == UPGRADES
@@ -114,7 +116,8 @@ async fn read(reader: &mut Reader, writer: &mut WriteHalf) -> Result<Option<Purp
     }))
 }
 
-/// Sends the reply to a request about upgrades, unless the connection is closed for the sake of others before.
+/// Sends the reply to a request about upgrades, unless the connection is closed first to make room for
+/// others.
 pub async fn answer(
     mut writer: WriteHalf,
     connection: &ConnectionHandle,

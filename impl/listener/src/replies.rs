@@ -1,11 +1,11 @@
 //! The queue of replies of one connection.
 //!
-//! A request reserves a place in the queue when it is read. So a reply never waits for room, and a client
-//! that does not read its replies is not read from. Replies with values also take memory from a budget that
-//! all connections share, except a small one that finds the writer idle.
+//! A request reserves a slot in the queue when it is read. So a reply never waits for room, and a client that
+//! does not read its replies is not read from. Replies with values also take memory from a budget that all
+//! connections share, except a small reply that finds the writer idle.
 //!
-//! The queue also holds at most one [sign of progress](progress), which needs no place. Neither does the frame that names the
-//! bootstrap of the next response.
+//! The queue also holds at most one [sign of progress](progress), which needs no slot. Neither does the frame
+//! that names the bootstrap of the next response.
 
 use super::bounds::SMALL_REPLY_BYTES_MAX;
 use super::capacity::budget::{Budget, Share};
@@ -18,7 +18,7 @@ use std::future::poll_fn;
 use std::sync::Arc;
 use std::task::Poll;
 
-/// For how many replies an empty queue keeps its memory. There may be many idle connections.
+/// The capacity that an empty queue keeps, in replies. It is small, because many connections may be idle.
 const PLACES_KEPT: usize = 16;
 
 /// A reply in the queue. It holds its memory until it is sent.
@@ -37,7 +37,7 @@ struct Queue {
 #[derive(Default)]
 struct State {
     replies: VecDeque<QueuedReply>,
-    /// How many requests have a place, and no reply yet.
+    /// How many requests have a slot, but no reply yet.
     unanswered: usize,
     reader: Waiter,
     writer: Waiter,
@@ -46,13 +46,13 @@ struct State {
     /// Whether the client has asked for signs of progress, and whether one is to be sent.
     wants_signs: bool,
     is_sign_due: bool,
-    /// The bootstrap that the client was last told, once it has been told.
+    /// The bootstrap id that was last sent to the client. The outer `None` means that nothing was sent yet.
     bootstrap: Option<Option<BootstrapId>>,
     has_reader_ended: bool,
     has_writer_ended: bool,
 }
 
-/// A queue with so many places: its end for the reader of requests, and that for the writer of replies.
+/// Creates a queue with `places` slots. Returns its ends for the request reader and for the reply writer.
 pub(super) fn queue(
     places: usize,
     connection: &Arc<ConnectionHandle>,
@@ -67,11 +67,11 @@ pub(super) fn queue(
     (Permits(Arc::clone(&queue)), Replies(queue))
 }
 
-/// Gives requests their places. Drop it when no more are read.
+/// Reserves a slot in the queue for each request. Drop it when no more requests are read.
 pub(super) struct Permits(Arc<Queue>);
 
 impl Permits {
-    /// Waits until a place is free.
+    /// Waits until a slot is free.
     pub(super) async fn wait_for_room(&mut self) {
         poll_fn(|context| {
             let mut state = self.0.state.lock();
@@ -89,12 +89,12 @@ impl Permits {
         self.0.state.lock().note_id(id);
     }
 
-    /// What sends signs of progress on this connection.
+    /// Returns a sender of signs of progress for this connection.
     pub(super) fn signs(&self) -> Signs {
         Signs(Arc::clone(&self.0))
     }
 
-    /// Gives a free place to the request `id`.
+    /// Reserves a free slot for the reply to the request `id`.
     pub(super) fn take(&mut self, id: u64) -> ReplyPermit {
         let mut state = self.0.state.lock();
         state.note_id(id);
@@ -116,12 +116,12 @@ impl Drop for Permits {
 pub(super) struct Signs(Arc<Queue>);
 
 impl Signs {
-    /// The bytes of a request are arriving.
+    /// Sends a sign of progress, because the bytes of a request are arriving.
     pub(super) fn send(&self) {
         self.0.state.lock().sign();
     }
 
-    /// The requests that wait for their replies make progress, if there are any.
+    /// Sends a sign of progress if any request is waiting for its reply.
     pub(super) fn send_if_awaited(&self) {
         let mut state = self.0.state.lock();
         if state.unanswered > 0 {
@@ -130,7 +130,7 @@ impl Signs {
     }
 }
 
-/// Takes the replies out, the oldest first. When it is dropped, so are they.
+/// The writer's end of the queue, which yields the oldest reply first. Dropping it drops the queued replies.
 pub(super) struct Replies(Arc<Queue>);
 
 impl Replies {
@@ -149,7 +149,7 @@ impl Replies {
         .await
     }
 
-    /// The next reply, if it is there.
+    /// The next reply, if one is queued.
     pub(super) fn try_next(&mut self) -> Option<QueuedReply> {
         self.0.state.lock().pop()
     }
@@ -180,7 +180,8 @@ impl State {
 
     fn pop(&mut self) -> Option<QueuedReply> {
         if std::mem::take(&mut self.is_sign_due) {
-            let (frame, memory) = (progress::sign(), None);
+            let frame = progress::sign();
+            let memory = None;
             return Some(QueuedReply { frame, memory });
         }
         if let ServerFrame {
@@ -191,13 +192,15 @@ impl State {
             && progress::asks_for_bootstrap(*id)
         {
             self.bootstrap = Some(response.bootstrap);
-            let (id, reply) = (progress::SIGN, ClientReply::Bootstrap(response.bootstrap));
-            let (frame, memory) = (ServerFrame { id, reply }, None);
+            let id = progress::SIGN;
+            let reply = ClientReply::Bootstrap(response.bootstrap);
+            let frame = ServerFrame { id, reply };
+            let memory = None;
             return Some(QueuedReply { frame, memory });
         }
         let reply = self.replies.pop_front()?;
         if self.replies.is_empty() {
-            // Clearing also makes the next reply use the first place again, which is in the processor's cache.
+            // Clearing also makes the next reply use the first slot again, which is in the CPU cache.
             self.replies.clear();
             self.replies.shrink_to(PLACES_KEPT);
         }
@@ -206,10 +209,10 @@ impl State {
     }
 }
 
-/// The place of the one reply that a request gets. Dropping it frees the place.
+/// The queue slot for the one reply that a request gets. Dropping the permit frees the slot.
 pub struct ReplyPermit {
     id: u64,
-    /// `None` once the reply has the place.
+    /// `None` once the reply has taken the slot.
     queue: Option<Arc<Queue>>,
 }
 
@@ -230,9 +233,9 @@ impl ReplyPermit {
         let queue = self.queue.take().expect("a permit is used once");
         let mut state = queue.state.lock();
         let (reply, memory) = match reply.bytes() {
-            // The number of places bounds these.
+            // The number of slots bounds the replies without values.
             0 => (reply, None),
-            // The number of connections bounds these.
+            // The number of connections bounds the small replies that find the writer idle.
             ..=SMALL_REPLY_BYTES_MAX if !state.is_writer_busy => (reply, None),
             bytes => match queue.budget.take(&queue.connection, bytes) {
                 Some(memory) => (reply, Some(memory)),

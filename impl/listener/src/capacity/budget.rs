@@ -1,4 +1,4 @@
-//! What connections share: places, and memory for requests and replies.
+//! The budgets that connections share: connection slots, and memory for requests and replies.
 //!
 //! A connection that makes progress finds room. When a budget is used up, the connection that has kept its
 //! share for longest without progress is closed, and its share is free at once. One address gets at most a
@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A budget of places or bytes.
+/// A budget of connection slots or of bytes.
 #[derive(Debug)]
 pub struct Budget {
     bound: Bound,
@@ -23,7 +23,7 @@ pub struct Budget {
     /// For how long a connection keeps its share without progress, even if others need it.
     kept_for: Duration,
     counters: BoundCounters,
-    /// Changed while `shares` is locked.
+    /// The sum of all shares. It changes only while `shares` is locked.
     taken: AtomicUsize,
     shares: Mutex<Shares>,
 }
@@ -39,11 +39,12 @@ struct Shares {
 struct Holder {
     connection: Arc<ConnectionHandle>,
     amount: usize,
-    /// Its last progress. `None` while it waits for this process, and not the other way round.
+    /// When the connection last made progress. `None` while it waits for this process, and not for its
+    /// client.
     progress: Option<Instant>,
 }
 
-/// A part of a budget. Dropping it returns it.
+/// One connection's part of a budget. Dropping the share returns it to the budget.
 #[derive(Debug)]
 pub struct Share {
     budget: Arc<Budget>,
@@ -69,13 +70,13 @@ impl Budget {
         })
     }
 
-    /// Takes a share for a connection. If there is no room, closes connections without progress. `None` if
-    /// all others make progress, or if this one is closed.
+    /// Takes a share for `connection`. If there is no room, closes connections without progress. Returns
+    /// `None` if all other connections make progress, or if `connection` is closed.
     pub fn take(self: &Arc<Self>, connection: &Arc<ConnectionHandle>, amount: usize) -> Option<Share> {
         self.take_sparing(connection, amount, None)
     }
 
-    /// The same, but it never closes this connection itself.
+    /// Like [`Budget::take`], but never closes `connection` itself to make room.
     pub fn take_from_others(
         self: &Arc<Self>,
         connection: &Arc<ConnectionHandle>,
@@ -114,7 +115,7 @@ impl Budget {
         })
     }
 
-    /// What all connections have together.
+    /// The sum of all connections' shares.
     pub fn taken(&self) -> usize {
         self.taken.load(Ordering::Relaxed)
     }
@@ -148,7 +149,8 @@ impl Budget {
         }
     }
 
-    /// Returns what a connection has, or a part of it, unless that was returned when it was closed.
+    /// Releases `part` of a connection's share, or all of it for `None`. Does nothing if the share was
+    /// already released when the connection was closed.
     fn release(&self, shares: &mut Shares, connection: u64, part: Option<usize>) {
         let Some(holder) = shares.by_connection.get_mut(&connection) else {
             return;
@@ -170,7 +172,8 @@ impl Budget {
 }
 
 impl Shares {
-    /// The connection whose last progress is the oldest, and older than `than`; of one address, if given.
+    /// The connection that has gone longest without progress, if that is at least `than`. With an `address`,
+    /// only connections from that address count.
     fn longest_without_progress(
         &self,
         address: Option<IpAddr>,
@@ -190,13 +193,13 @@ impl Shares {
 }
 
 impl Share {
-    /// The connection has made progress.
+    /// Notes that the connection has made progress.
     pub fn progress(&self) {
         self.set_progress(Some(Instant::now()));
     }
 
-    /// The client has done its part. From now on the connection waits for this process, so it is not closed
-    /// to make room.
+    /// Protects the connection from being closed to make room. The client has done its part, and now waits
+    /// for this process.
     pub fn keep(&self) {
         self.set_progress(None);
     }
@@ -215,7 +218,8 @@ impl Drop for Share {
     }
 }
 
-/// Who has an IPv6 address usually has the whole network of its first 64 bits.
+/// The address under which a client's connections are counted. For IPv6 this is the /64 network, because the
+/// owner of one address usually has all of it.
 pub fn network_of(addr: SocketAddr) -> IpAddr {
     match addr.ip().to_canonical() {
         IpAddr::V6(addr) => Ipv6Addr::from_bits(addr.to_bits() >> 64 << 64).into(),

@@ -1,4 +1,4 @@
-//! Counts how often each bound was reached. It is in the metrics, and in the log.
+//! Counts how often each bound was reached. The counts appear in the metrics and in the log.
 
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::encoding::text::encode;
@@ -9,9 +9,9 @@ use prometheus_client::registry::Registry;
 /// A bound that connections can reach.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Bound {
-    /// The places for connections, of all addresses or of one.
+    /// The connection slots, of all addresses or of one.
     Connections,
-    /// The places for connections of operators' tools.
+    /// The slots for the HTTP connections of operators' tools.
     HttpConnections,
     /// The memory for requests that have arrived in part.
     IncompleteRequests,
@@ -54,12 +54,13 @@ struct BoundLabel {
     bound: &'static str,
 }
 
-/// The counters. A clone counts with the same ones.
+/// One counter for each bound. Clones share the counters.
 #[derive(Clone, Debug, Default)]
 pub struct BoundCounters(Family<BoundLabel, Counter>);
 
 impl BoundCounters {
-    /// Counts once more. The log has a line after 1, 2, 4, 8, ... times: attackers must not fill it.
+    /// Counts that `bound` was reached. Logs only the 1st, 2nd, 4th, 8th, ... time, so that an attacker
+    /// cannot fill the log.
     pub fn reached(&self, bound: Bound) {
         let bound = bound.name();
         let times = self.0.get_or_create(&BoundLabel { bound }).inc() + 1;
@@ -87,7 +88,7 @@ impl BoundCounters {
     }
 }
 
-/// The text for a scrape.
+/// Encodes `registry` as the text that Prometheus scrapes.
 pub fn metrics_text(registry: &Registry) -> String {
     let mut text = String::new();
     encode(&mut text, registry).expect("writing to a string does not fail");

@@ -16,15 +16,15 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// The bounds on connections of clients, for a node or a router. None of them limits clients that work: when
-/// a bound is reached, the connection that has been idle for longest makes room. They are the section `[connections]`
-/// of the configuration file.
+/// The bounds on the client connections of a node or a router: the section `[connections]` of the
+/// configuration file. They do not limit active clients. When a bound is reached, the connection that has
+/// been idle for longest is closed to make room.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 pub struct ConnectionBounds {
     /// How many clients may be connected. There are fewer if the process may open only few files.
     pub max: usize,
-    /// How many of them may have the same IP address.
+    /// How many connected clients may have the same IP address.
     pub per_address_max: usize,
     /// After how long without a request a connection is closed.
     #[serde(rename = "idle_timeout_ms", deserialize_with = "from_ms")]
@@ -41,14 +41,15 @@ pub struct ConnectionBounds {
 pub struct BoundTooSmall {
     /// The bound's key in the configuration file.
     pub key: &'static str,
-    /// Its value.
+    /// The configured value.
     pub value: usize,
     /// The smallest value that is allowed.
     pub min: usize,
 }
 
 impl ConnectionBounds {
-    /// Whether there is room for some connections, and for some of the largest requests and replies.
+    /// Checks that the bounds leave room for some connections, and for some of the largest requests and
+    /// replies.
     pub fn check(&self) -> Result<(), BoundTooSmall> {
         const MEMORY_MIN: usize = 8 * bounds::CLIENT_FRAME_BYTES_MAX;
         for (key, value, min) in [
@@ -72,8 +73,8 @@ impl ConnectionBounds {
         Ok(())
     }
 
-    /// With fewer clients, if the process may open only few files. It has `outgoing` connections to nodes on
-    /// their behalf.
+    /// Lowers `max` to fit the process's limit on open files. `outgoing` is the number of connections that
+    /// the process opens to nodes on behalf of its clients.
     pub fn within_open_files(self, outgoing: usize) -> ConnectionBounds {
         ConnectionBounds {
             max: open_files::connections_max(self.max, outgoing),
@@ -99,20 +100,20 @@ impl Default for ConnectionBounds {
     }
 }
 
-/// Where an accepted connection stands.
+/// The slot that an accepted connection has got.
 pub enum Place {
-    /// It has a place.
+    /// The connection has a client slot.
     Taken(Share),
-    /// All places belong to clients that work. It gets a last reply, unless it is a peer.
+    /// Active clients hold all slots. The connection only gets a last reply, unless it is a peer's.
     Arriving(Share),
 }
 
-/// The places for connections.
+/// The connection slots of one listener.
 #[derive(Clone, Debug)]
 pub struct Places {
     taken: Arc<Budget>,
-    /// Connections beyond these places. They may be peers. One that does not send its hello soon makes room
-    /// for the next, so that clients do not keep out peers.
+    /// Extra slots for new connections, which may be peers, while all client slots are taken. A connection
+    /// that does not send its hello soon makes room for the next, so that clients do not keep out peers.
     arriving: Arc<Budget>,
     /// Connections that are about to be closed. They get a last reply, so that their clients know that nothing was
     /// executed.
@@ -139,13 +140,13 @@ impl Places {
         }
     }
 
-    /// A place for a new connection. `None` if it has to be closed at once.
+    /// Takes a slot for a new connection. `None` if the connection has to be closed at once.
     pub fn enter(&self, connection: &Arc<ConnectionHandle>) -> Option<Place> {
         let place = self.taken.take(connection, 1).map(Place::Taken);
         place.or_else(|| self.arriving.take(connection, 1).map(Place::Arriving))
     }
 
-    /// Whether there is time for a last reply before a connection is closed.
+    /// Takes a permit to send a last reply before closing a connection. `None` if too many are doing so.
     pub(crate) fn leave(&self) -> Option<OwnedSemaphorePermit> {
         Arc::clone(&self.leaving).try_acquire_owned().ok()
     }
@@ -156,9 +157,9 @@ impl Places {
 pub struct Capacity {
     pub places: Places,
     pub idle_timeout: Duration,
-    /// In bytes.
+    /// The memory for requests that have arrived in part, in bytes.
     pub incomplete_requests: Arc<Budget>,
-    /// In bytes.
+    /// The memory for replies that clients have not read, in bytes.
     pub unread_replies: Arc<Budget>,
     pub counters: BoundCounters,
 }

@@ -1,15 +1,15 @@
 //! How many connections the process may have, given how many files it may open.
 //!
-//! The log and the store open files while the node runs. A node that cannot open one stops. So connections
-//! leave room: however many clients there are, the next segment can be created.
+//! The log and the store open files while the node runs, and a node that cannot open one stops. So some file
+//! descriptors are reserved: however many clients there are, the next segment can be created.
 
 use crate::bounds;
 
-/// Files of the log, the store, the outgoing peer connections and the runtime.
+/// The file descriptors reserved for the log, the store, the outgoing peer connections and the runtime.
 const RESERVED: usize = 192;
 /// The limit that is assumed if the system does not say one.
 const ASSUMED_LIMIT: usize = 1024;
-/// There are at least so many places for clients, whatever the limit is.
+/// The limit on open files never reduces the client slots below this number.
 const CONNECTIONS_MIN: usize = 32;
 
 /// How many clients may be connected to this process, if `wanted` are configured, and it has `outgoing` connections to
@@ -19,7 +19,7 @@ pub(crate) fn connections_max(wanted: usize, outgoing: usize) -> usize {
     within(soft_limit(&limits).unwrap_or(ASSUMED_LIMIT), wanted, outgoing)
 }
 
-/// The same for a process that may open `limit` files.
+/// Like [`connections_max`], for a process that may open `limit` files.
 fn within(limit: usize, wanted: usize, outgoing: usize) -> usize {
     let others = RESERVED + bounds::PEERS_MAX + bounds::ARRIVING_MAX + bounds::LEAVING_MAX + outgoing;
     wanted.min(limit.saturating_sub(others).max(CONNECTIONS_MIN))
