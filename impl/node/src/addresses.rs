@@ -17,13 +17,13 @@ use tokio::time::sleep;
 
 const JOIN_ASKED_EVERY: Duration = Duration::from_secs(1);
 
-/// Addresses are compared often after a start, and later seldom: they may differ for good.
+/// Addresses are compared often after a start, and seldom later, because a difference may be permanent.
 const COMPARED_EVERY: Duration = Duration::from_millis(100);
 const COMPARED_OFTEN: u32 = 100;
 const LATER_COMPARED_EVERY: Duration = Duration::from_secs(5);
 
-/// While a peer is silent, asks the nodes of `join` who they are and what they know. A node that has met another history believes
-/// nobody. Never returns.
+/// Asks the nodes of `join` for their ids and layouts while a peer is silent. A node that has met another
+/// history does not ask, because it can trust no answer. Never returns.
 pub async fn find_peers(cluster: Cluster, health: Arc<Health>) {
     loop {
         if health.peers().any(|(_, peer)| peer == PeerHealth::Silent) && !health.bootstrap.knows_stranger() {

@@ -7,7 +7,7 @@ use katakv_wire::wire::limits;
 use std::num::NonZeroUsize;
 use std::time::Duration;
 
-// What the wire lets through fits the disk.
+// Every key and record that the wire format allows must fit the store and the WAL.
 const _: () = {
     assert!(limits::STORABLE_KEY_BYTES_MAX == store::KEY_BYTES_MAX);
     assert!(limits::RECORD_BYTES_MAX <= wal::PAYLOAD_BYTES_MAX);
@@ -15,7 +15,7 @@ const _: () = {
 
 // HTTP, for operators' tools.
 
-/// How many connections there may be. A new one takes the place of the oldest.
+/// The most HTTP connections at a time. Beyond this, a new one replaces the oldest.
 pub const HTTP_CONNECTIONS_MAX: usize = 64;
 /// How long the headers of a request may take.
 pub const HTTP_HEADER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -46,14 +46,14 @@ pub(crate) const REPLY_BYTES_PER_ITERATION: usize = 32 << 20;
 /// The longest time that a session read waits for the replica to catch up, or an `AwaitLevel` for its level,
 /// whatever the request asks for.
 pub(crate) const READ_WAIT_MAX: Duration = Duration::from_secs(10);
-/// How many of them a node defers. Above this, they are answered `NotCaughtUp` or `NotYet` at once.
+/// How many requests a node defers. Above this, they are answered `NotCaughtUp` or `NotYet` at once.
 pub(crate) const DEFERRED_MAX: usize = 16 << 10;
 
 /// How many snapshots are open for clients.
 pub(crate) const CLIENT_SNAPSHOTS_MAX: usize = 16;
-/// For how long one stays open without a request for a page when another client needs its place.
+/// How long a client's snapshot may go unread before it can be closed to make room for another client's.
 pub(crate) const CLIENT_SNAPSHOT_KEPT_FOR: Duration = Duration::from_secs(2);
-/// How long such a snapshot stays open without a request for a page.
+/// How long a client's snapshot stays open without a request for a page.
 pub(crate) const CLIENT_SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How long a router that watches for elections waits before it gets a reply without news.
@@ -67,33 +67,34 @@ pub(crate) const WATCHERS_MAX: usize = 256;
 pub(crate) const PEER_QUEUE_BYTES_MAX: usize = 16 << 20;
 /// The first pause between two attempts to connect to a peer. It doubles each time.
 pub(crate) const RECONNECT_DELAY_MIN: Duration = Duration::from_millis(20);
-/// The longest such pause.
+/// The longest pause between two attempts to connect to a peer.
 pub(crate) const RECONNECT_DELAY_MAX: Duration = Duration::from_secs(1);
 /// How long each stage of an attempt to connect to a peer may take.
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
-/// For how long a connection to a peer is new. An older one is replaced when the peer connects to this node. Without
-/// this, two nodes would replace their connections in turn, for ever.
+/// How long a connection to a peer counts as new. An older one is replaced when the peer connects to this
+/// node. Without this delay, two nodes would replace their connections in turn, for ever.
 pub(crate) const PEER_CONNECTION_NEW_FOR: Duration = Duration::from_secs(5);
 /// For how long a peer's answer about its health counts. After that the peer is silent.
 pub(crate) const HEALTH_KNOWN_FOR: Duration = Duration::from_secs(1);
 
 // The node itself.
 
-/// How often it examines itself, and asks its peers how they are.
+/// How often the node checks its own health, and asks its peers for theirs.
 pub(crate) const EXAMINED_EVERY: Duration = Duration::from_millis(200);
-/// After how long without a leader, or without applying what is committed, a replica is far behind. An election is over sooner.
+/// How long a replica may lack a leader, or leave committed entries unapplied, before it counts as far
+/// behind. An election takes less time.
 pub(crate) const CURRENT_FOR: Duration = Duration::from_secs(1);
 /// How many events a worker handles in one iteration.
 pub(crate) const EVENTS_PER_ITERATION_MAX: usize = 4096;
 /// How often a node measures the free space on its disk while it writes. Between two measurements it writes
 /// no more than a quarter of the reserve.
 pub(crate) const DISK_CHECK_INTERVAL: Duration = Duration::from_millis(50);
-/// How often it measures what its own files take.
+/// How often a node measures the size of its own files.
 pub(crate) const FILES_MEASURED_EVERY: Duration = Duration::from_secs(2);
 /// How long a node that is stopping tries to transfer its leadership.
 pub const LEADERSHIP_TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long it then waits for its requests in flight, and for the clients to read the replies and close. A Redis pipeline
-/// may begin commands during the first second of that time.
+/// How long a stopping node waits, after the transfer, for its requests in flight, and for the clients to
+/// read the replies and close. A Redis pipeline may begin commands during the first second.
 pub const DRAIN_TIMEOUT: Duration = Duration::from_millis(1500);
 /// How long a node that has failed waits for its background writes. A hung write must not hide the error.
 pub(crate) const LAST_WRITES_TIMEOUT: Duration = Duration::from_secs(2);

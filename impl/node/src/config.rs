@@ -28,8 +28,8 @@ pub const CHECKPOINT_BYTES: u64 = 64 << 20;
 pub const DISK_RESERVE_BYTES: u64 = 1 << 30;
 /// The default of [`ServerConfig::balance_after`]. Long enough for a rolling restart to end.
 pub const BALANCE_AFTER: Duration = Duration::from_secs(60);
-/// The default of [`ServerConfig::ttl_keys_max`].
-/// So a cluster has room for ten million, although its keys do not spread evenly.
+/// The default of [`ServerConfig::ttl_keys_max`]. It gives a cluster room for ten million keys with a TTL,
+/// although keys do not spread evenly over the partitions.
 pub const TTL_KEYS_MAX: u32 = 1_100_000;
 /// The default of [`ServerConfig::workers`]: one for every two cores, and at most [`WORKERS_MAX`]. The other
 /// cores are for the WAL, the sockets and the storage engine. One worker also combines records and messages that
@@ -43,24 +43,24 @@ pub fn workers_by_cores() -> NonZeroUsize {
 /// The configuration of one node.
 #[derive(Clone, Debug)]
 pub struct ServerConfig {
-    /// Its cluster.
+    /// The cluster that the node belongs to.
     pub cluster: ClusterId,
-    /// Which of `nodes` it is.
+    /// The node's id, which is its index in `nodes`.
     pub id: NodeId,
     /// The nodes of the cluster, as they reach each other, and the placement with which it has begun.
     pub nodes: Nodes,
-    /// Where it listens for peers and clients. If this is empty, at its own address in `nodes`.
+    /// Where the node listens for peers and clients. If this is empty, it listens at its address in `nodes`.
     pub listen: Vec<Address>,
-    /// Its data directory. No other node may use it.
+    /// The node's data directory. No other node may use it.
     pub data: PathBuf,
-    /// Where it serves `/metrics`, `/livez` and `/readyz` over HTTP, if anywhere.
+    /// Where the node serves `/metrics`, `/livez` and `/readyz` over HTTP, if anywhere.
     pub http: Option<Address>,
     /// Where to listen for clients of Redis, if anywhere.
     pub redis: Option<Address>,
     /// Where clients of Redis reach the nodes, in order of their ids. If this is not empty, each node has the slots of
     /// the partitions that it leads, for clients of Redis Cluster.
     pub redis_nodes: Vec<Address>,
-    /// How long its timers run.
+    /// The heartbeat interval and the election timeouts.
     pub timing: Timing,
     /// After how long a leader transfers its leadership to the node that should lead. `None` is never.
     pub balance_after: Option<Duration>,
@@ -81,9 +81,9 @@ pub struct ServerConfig {
     /// While less than this is free on the disk, the node rejects writes, except deletes. Below a quarter of
     /// it, it rejects all. 0 is no reserve.
     pub disk_reserve_bytes: u64,
-    /// Where its credentials are. It may go without on a loopback address.
+    /// Where the node's credentials are. A node on a loopback address needs none.
     pub security: SecuritySettings,
-    /// The bounds on its clients' connections.
+    /// The bounds on client connections.
     pub connections: ConnectionBounds,
     /// While a peer is silent, the node asks at these addresses which nodes there are, and where.
     pub join: Vec<Address>,
@@ -148,7 +148,7 @@ impl ServerConfig {
         if self.workers > WORKERS_MAX {
             return Err(ServeError::TooManyWorkers(self.workers));
         }
-        // Every record has to fit into a segment: one that did not would end the node. The rest is for
+        // Every record must fit into a segment, or it would end the node. The minimum also leaves room for
         // headers.
         let (segment_bytes, min) = (self.wal.segment_bytes, platform::sizes().segment_bytes_min);
         if segment_bytes < min {
@@ -161,7 +161,7 @@ impl ServerConfig {
         Ok(())
     }
 
-    /// For how many nodes `redis_nodes` must have addresses. Those that were added have their own.
+    /// How many addresses `redis_nodes` must have. Nodes that were added later bring their own.
     fn redis_nodes_min(&self) -> usize {
         match layout_file::read(&self.data) {
             Ok(Some(_)) => REPLICAS,
@@ -169,8 +169,9 @@ impl ServerConfig {
         }
     }
 
-    /// What the node knows of its cluster when it starts. If its directory says under which placement it was initialized, that
-    /// replaces the one in `nodes`, and so do the addresses that `nodes` lacks, or that an operator has replaced.
+    /// Returns the layout that the node knows at startup. If its directory has a saved layout, this also
+    /// updates `nodes`: it takes the placement under which the directory was initialized, and the addresses
+    /// that `nodes` lacks or that an operator has replaced.
     ///
     /// # Errors
     /// The file `layout` cannot be read.
@@ -197,25 +198,25 @@ impl ServerConfig {
         Ok(layout)
     }
 
-    /// Each quarter of the reserve has room for what the node may write before it looks at the disk again:
-    /// all that waits for the store, once as new tables and once when they are merged, and a segment of the log.
+    /// The smallest valid reserve. Each quarter must hold what the node may write between two checks of the
+    /// disk: a full memtable, once as new tables and once when they are merged, and a segment of the log.
     pub fn disk_reserve_bytes_min(&self) -> u64 {
         let store_bytes = 2 * MEMTABLE_BYTES_MAX as u64;
         let quarter = self.wal.segment_bytes.saturating_add(store_bytes);
         quarter.saturating_mul(4)
     }
 
-    /// The node's credentials. `None` if it may go without.
+    /// Loads the node's credentials. `None` if the node may run without any.
     pub fn credentials(&self) -> Result<Option<Credentials>, ServeError> {
         Ok(self.security.open(Holder::Node(self.id), self.own_addresses()?)?)
     }
 
-    /// Everywhere it listens.
+    /// All addresses at which the node listens.
     pub fn own_addresses(&self) -> Result<impl Iterator<Item = &Address>, ServeError> {
         Ok(self.listen()?.iter().chain(&self.http).chain(&self.redis))
     }
 
-    /// Where it listens for peers and clients.
+    /// The addresses at which the node listens for peers and clients.
     pub fn listen(&self) -> Result<&[Address], ServeError> {
         let own = self.nodes.addresses.get(usize::from(self.id.0));
         let own = own.ok_or(ServeError::NoSuchNode(self.id))?;
@@ -236,7 +237,7 @@ impl ServerConfig {
         peers.filter_map(|peer| Some((peer, self.nodes.addresses.get(usize::from(peer.0))?)))
     }
 
-    /// The part for the driver.
+    /// The part of the configuration that the driver needs.
     pub fn driver(&self) -> DriverConfig {
         DriverConfig {
             cluster: self.cluster,

@@ -14,9 +14,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-/// How often the node looks for its directory.
+/// How often the node checks that its directory still exists.
 const LOOKS_EVERY: Duration = Duration::from_secs(2);
-/// At every so-manyth look, it replaces `origin` if it has written since. Each time costs three syncs.
+/// The number of checks between two renewals of `origin`, if the node writes. A renewal costs three syncs.
 const LOOKS_UNTIL_RENEWAL: u64 = 5;
 
 /// Watches the data directory of a running node.
@@ -32,7 +32,7 @@ pub(crate) struct DirectoryWatch {
 }
 
 impl DirectoryWatch {
-    /// The node has started from `dir`, which has replaced `origin`. This blocks.
+    /// Creates the watch for `dir`, after the node's start has replaced `origin` there. This blocks.
     pub(crate) fn begin(dir: PathBuf, writer: DirWriter) -> DirectoryWatch {
         DirectoryWatch {
             log_inode: inode(&dir.join("wal")),

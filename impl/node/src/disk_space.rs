@@ -10,9 +10,10 @@
 //! | less than a quarter of it | only lets keys expire, because an overdue key cannot be read |
 //! | less than a sixteenth of it | writes nothing new at all |
 //!
-//! At the first step a node tells its peers. A leader whose followers have all reached it refuses such
-//! writes, too. Until then they take them. What is in flight, and what the store needs while it compacts its
-//! files, fits into the rest. The node still answers reads. It leads only if no other replica is fit: see `health.rs`.
+//! At the first step a node tells its peers. A leader whose followers have all reached that step refuses such
+//! writes, too. Until then the followers accept them. The remaining space holds the writes in flight and the
+//! store's compactions. The node still answers reads. It leads only if no other replica is fit: see the
+//! module `health`.
 
 use super::bounds;
 use katakv_core::{Entry, Epoch, Message, Op, Payload, RequestBody, Transaction};
@@ -54,7 +55,7 @@ impl Default for DiskSpace {
 }
 
 impl DiskSpace {
-    /// Of the file system on which the data directory `data` is, or will be.
+    /// Measures the file system that holds the data directory `data`, or will hold it.
     pub fn of(data: &Path, reserve_bytes: u64) -> Arc<DiskSpace> {
         let disk_space = DiskSpace {
             data: data.to_owned(),
@@ -94,7 +95,7 @@ impl DiskSpace {
         }
     }
 
-    /// How many bytes may be written to make room, if that is necessary.
+    /// How many bytes the store may write to reclaim space. `None` unless the disk is low but not full.
     pub(crate) fn bytes_to_make_room(&self) -> Option<u64> {
         let free_bytes = self.disk_usage().free?;
         (self.is_low() && !self.is_full()).then_some(free_bytes / 2)
@@ -119,7 +120,7 @@ impl DiskSpace {
         };
         let is_expiry = |entry: &Entry| matches!(entry.payload, Payload::Expire { .. });
         match (self.free_quarters(), message) {
-            // One small record, and the replica gives all its space back.
+            // A dismissal costs one small record, and then the replica frees all of its space.
             (_, Message::Dismissed { .. }) => false,
             (0, Message::Append { epoch, entries, .. }) if self.has_room_for_expiry() => {
                 *epoch > own || !entries.iter().all(is_expiry)
@@ -132,7 +133,6 @@ impl DiskSpace {
         }
     }
 
-    /// Measures what the node's files take.
     fn measure_files(&self) {
         let (wal, store) = ["wal", "store"]
             .map(|dir| directory_bytes(&self.data.join(dir)))
@@ -149,11 +149,11 @@ impl DiskSpace {
             return;
         }
         *checked = Some(Instant::now());
-        // Nobody else waits for the disk.
+        // Unlock first, so that other callers do not wait for the disk.
         drop(checked);
         match disk().free_bytes(&self.data) {
             Ok(free_bytes) => self.set_free(free_bytes, self.reserve_bytes),
-            // Then the first write that fails ends the node.
+            // Without a measurement, the first write that fails ends the node.
             Err(error) => {
                 self.disk_usage.lock().free = None;
                 tracing::warn!(%error, "cannot find out how much of the disk is free");
@@ -165,7 +165,7 @@ impl DiskSpace {
         self.disk_usage.lock().free = Some(free_bytes);
         self.has_room_for_expiry
             .store(free_bytes >= reserve_bytes / 16, Ordering::Relaxed);
-        // Once it is low, a little more must be free, or the node would change its mind all the time.
+        // Hysteresis: a low disk needs a little more free space to recover, or the state would flap.
         let reserve_bytes = match self.is_low() {
             true => reserve_bytes.saturating_add(reserve_bytes / 16),
             false => reserve_bytes,
@@ -190,7 +190,7 @@ impl DiskSpace {
     }
 }
 
-/// Whether a write with the changes `ops` may take more room than before. If it is a transaction, `transaction` is that
+/// Whether a write with the changes `ops` may increase the disk usage. `transaction` is set if the write is
 /// one. A transaction without changes takes room in the log, and frees none.
 pub(crate) fn need_room(ops: &[Op], transaction: Option<&Transaction>) -> bool {
     transaction.is_some_and(|transaction| transaction.ops.is_empty())
@@ -215,7 +215,7 @@ pub async fn watch_files(disk_space: Arc<DiskSpace>) {
     loop {
         tokio::time::sleep(bounds::FILES_MEASURED_EVERY).await;
         let disk_space = Arc::clone(&disk_space);
-        // There may be thousands, on a busy disk.
+        // Measuring blocks, because there may be thousands of files on a busy disk.
         platform::blocking(move || disk_space.measure_files()).await;
     }
 }

@@ -1,5 +1,5 @@
-//! Gathers the state of a node's partitions from all workers. The last worker that adds its part calls back with
-//! the whole.
+//! Gathers the state of a node's partitions from all workers. The last worker to add its part passes all
+//! parts to a callback.
 //!
 //! So there is only an answer if all workers run. Each part is the state of its worker at another moment.
 
@@ -31,7 +31,7 @@ struct Parts {
 pub(crate) type Callback = Box<dyn FnOnce(Vec<Report>) + Send>;
 
 impl Gather {
-    /// Waits for so many workers.
+    /// Creates a collection that calls `callback` once all `workers` have added their parts.
     pub(crate) fn new(workers: usize, callback: Callback) -> Gather {
         Gather(Mutex::new(Parts {
             found: Vec::new(),

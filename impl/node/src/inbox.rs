@@ -1,7 +1,7 @@
 //! The inbox brings events to the partition workers: one channel to each.
 //!
-//! The channels have no bound of their own, but what goes in has. Messages and requests hold a share of a
-//! budget until they are handled. The WAL cannot report more records than the workers have submitted.
+//! The channels are unbounded, but their inputs are not. Messages and requests hold a share of a budget until
+//! they are handled. The WAL cannot report more records than the workers have submitted.
 
 use super::bounds;
 use super::gather::Gather;
@@ -25,9 +25,9 @@ pub enum Event {
         from: NodeId,
         frame: PeerFrame,
         starts: Starts,
-        /// Closed if the message is invalid.
+        /// The connection on which the message arrived. It is closed if the message is invalid.
         connection: Arc<ConnectionHandle>,
-        /// Its share of the budget.
+        /// The message's share of the budget for peer messages.
         permit: OwnedSemaphorePermit,
     },
     /// A connection to or from this peer is new.
@@ -54,7 +54,7 @@ pub enum Event {
     Stop,
 }
 
-/// The reply to an operator, if the worker does not make a change.
+/// The result of a layout change. The error is the reply for the operator.
 pub type ChangeResult = Result<(), UpgradeReply>;
 
 /// Sends events to the workers. It never blocks. Once the workers have ended, it does nothing.
@@ -62,13 +62,12 @@ pub type ChangeResult = Result<(), UpgradeReply>;
 pub struct Inbox(Arc<[UnboundedSender<Event>]>);
 
 impl Inbox {
-    /// For so many workers, with the receiver of each.
+    /// Creates an inbox for `workers` workers. Returns it with each worker's receiver.
     pub fn new(workers: usize) -> (Inbox, Vec<UnboundedReceiver<Event>>) {
         let (senders, receivers): (Vec<_>, _) = (0..workers).map(|_| unbounded_channel()).unzip();
         (Inbox(senders.into()), receivers)
     }
 
-    /// How many workers there are.
     pub(crate) fn workers(&self) -> usize {
         self.0.len()
     }
@@ -78,7 +77,7 @@ impl Inbox {
         usize::from(partition.0) % self.workers()
     }
 
-    /// A peer has sent a message.
+    /// Passes a peer's message to the worker of its partition.
     pub fn push_message(
         &self,
         from: NodeId,
@@ -98,12 +97,12 @@ impl Inbox {
         self.send(worker, event);
     }
 
-    /// A connection to or from this peer is new.
+    /// Tells all workers that a connection to or from `peer` is new.
     pub(crate) fn connected(&self, peer: NodeId) {
         self.broadcast(|| Event::Connected(peer));
     }
 
-    /// A client has sent a request. One that belongs to no partition goes to the first worker.
+    /// Passes a client's request to the worker of its partition, or to the first worker if it has none.
     pub(crate) fn push_request(&self, request: ClientRequest, reply_slot: ReplySlot) {
         let worker = request
             .partition()
@@ -153,12 +152,12 @@ impl Inbox {
         self.broadcast(|| Event::Gather(Arc::clone(&gather)));
     }
 
-    /// The page of a scan was read for `worker`.
+    /// Passes a scan's page, which has been read, back to `worker`.
     pub(crate) fn push_scan_page(&self, worker: usize, request: RequestId, reply: Reply) {
         self.send(worker, Event::Page { request, reply });
     }
 
-    /// The WAL has reported.
+    /// Passes the result of a group commit to the workers that it concerns.
     pub fn push_wal_result(&self, result: GroupResult) {
         match result {
             GroupResult::Synced { synced, .. } => {

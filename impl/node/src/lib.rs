@@ -8,7 +8,8 @@
 //! - `snapshots` sends and receives snapshots page by page.
 //! - `event_log` records what the node does, and `recording` begins that; `metrics`, `worker_progress` and `gather` are for operators.
 //! - `health` knows whether this node and its peers are healthy, and `peer_reports` whom the peers reach.
-//! - `peers` follows the layout of the cluster, `addresses` finds peers that have other ones, and `rates` limits how fast a partition moves.
+//! - `peers` follows the cluster's layout, `addresses` finds peers whose addresses have changed, and `rates`
+//!   limits how fast a partition moves.
 //! - `bootstrap_state` knows the cluster's bootstrap, and stops partitions that meet another history.
 //! - `dir_lock` keeps the data directory locked until the node's last write has ended.
 //! - `directory_watch` keeps the data directory distinct from its copies, and notices if it is deleted.

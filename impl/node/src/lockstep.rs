@@ -38,7 +38,7 @@ use std::sync::Arc;
 /// The version of the commands and their answers.
 pub const PROTOCOL: u32 = 1;
 
-/// Small, so that three nodes do not fill a disk. Large enough that a trace stays in one.
+/// Segments are small, so that three nodes do not fill a disk, but large enough to hold a whole trace.
 const SEGMENT_BYTES: u64 = 1 << 17;
 
 /// A page of a snapshot has one item, so that even a small snapshot takes several frames.
@@ -46,7 +46,7 @@ const PAGE_BYTES: usize = 0;
 
 const OWNS_LOG: &str = "the caller syncs the log of a detached node";
 
-/// Each is the function of that name, with its arguments.
+/// A command to a lockstep node. Each variant calls the function of the same name with its arguments.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Command {
@@ -61,8 +61,8 @@ pub enum Command {
     Sync,
 }
 
-/// One of three nodes, or with a higher id a joining node. That one takes the place of the last in its
-/// placement.
+/// The setup of one of three nodes, or of a joining node if `id` is higher. A joining node replaces the last
+/// of the three in its own placement.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Setup {
     pub dir: PathBuf,
@@ -85,7 +85,7 @@ pub enum Done {
     Submitted {
         record: Bytes,
     },
-    /// `frames` are what a connection would carry. A snapshot in `message` has its data.
+    /// The node sent a message. `frames` are its bytes on the wire. A snapshot in `message` has its data.
     Sent {
         to: NodeId,
         message: Message,
@@ -131,7 +131,8 @@ impl From<StoreError> for LockstepError {
 }
 
 impl Setup {
-    /// Its cluster is none that `katakv init` makes, so it opens no directory that has users' data.
+    /// The driver's configuration. Its cluster id is one that `katakv init` never makes, so a lockstep node
+    /// cannot open a directory with users' data.
     pub fn config(&self) -> DriverConfig {
         DriverConfig {
             cluster: ClusterId(1),
@@ -210,7 +211,7 @@ impl Lockstep {
         })
     }
 
-    /// As [`Driver::handle_by`].
+    /// Like [`Lockstep::handle`], with the caller's `step` function. See [`Driver::handle_by`].
     pub fn handle_by(
         &mut self,
         partition: Partition,
@@ -247,7 +248,7 @@ impl Lockstep {
                 Output::Arm { partition, timer } => Done::Armed { partition, timer },
             });
         }
-        // The records are in the file, where a crash may leave them.
+        // Write the records to the file without a sync, so that a crash may keep them.
         if let Some(wal) = &mut self.wal {
             wal.flush()?;
         }
@@ -271,7 +272,7 @@ impl Lockstep {
         Ok((name, self.driver.stores().dump_staged(partition, name)?))
     }
 
-    /// Brings all stores to their disk. Returns what that of `partition` has there.
+    /// Syncs all stores. Returns what the store of `partition` then has on disk.
     pub fn flush(&self, partition: Partition) -> Result<Flushed, LockstepError> {
         self.driver.stores().flush()?;
         let snapshot = self.driver.stores().snapshot(partition);
@@ -291,7 +292,7 @@ impl Lockstep {
     pub fn state(&mut self, partition: Partition) -> Result<Node<MemLog, MemStore>, LockstepError> {
         let node = self.driver.node(partition);
         let applied = node.applied();
-        // The first time it is read even if nothing is applied: a lost store has to be empty.
+        // Read the store the first time even if nothing is applied, because a lost store has to be empty.
         if self.dumped.get(&partition).is_none_or(|(at, _)| *at != applied) {
             let data = self.driver.stores().dump(partition)?;
             self.dumped.insert(partition, (applied, data));
@@ -324,7 +325,7 @@ fn sent(to: NodeId, message: Message, frames: impl IntoIterator<Item = NodeFrame
     Done::Sent { to, message, frames }
 }
 
-/// A snapshot travels page by page, in frames of its own.
+/// Encodes a snapshot as it travels: page by page, in frames of its own.
 fn snapshot_sent(outgoing: OutgoingSnapshot) -> Result<Done, LockstepError> {
     let OutgoingSnapshot {
         to,

@@ -77,11 +77,11 @@ const GAUGES: [PartitionGauge; 7] = [
 pub struct Metrics {
     /// How often each bound was reached.
     pub bounds: BoundCounters,
-    /// Whether the workers get on.
+    /// Whether the workers make progress.
     pub progress: WorkerProgress,
     /// How many more nodes of the cluster may fail. Set for each scrape.
     pub failure_tolerance: Gauge,
-    /// Set for each scrape.
+    /// When the node's certificate expires. Set for each scrape.
     pub certificate_expiry: CertificateExpiry,
     pub(crate) scrub_bytes: Counter,
     pub(crate) scrub_passes: Counter,
@@ -95,7 +95,7 @@ pub struct Metrics {
     sick: Family<HealthFaultLabel, Gauge>,
     clock_error: Gauge<f64, AtomicU64>,
     other_history: Gauge,
-    /// As in [`GAUGES`].
+    /// One family of gauges for each entry of [`GAUGES`], in the same order.
     gauges: [Family<PartitionLabel, Gauge>; GAUGES.len()],
 }
 
@@ -196,7 +196,7 @@ impl Metrics {
         self.sync.observe(took.as_secs_f64());
     }
 
-    /// The node has examined itself.
+    /// Records the result of the node's health check.
     pub(crate) fn examined(&self, found: Option<HealthFault>, clock_error_ms: i64) {
         for fault in HealthFault::ALL {
             let label = HealthFaultLabel {
@@ -265,7 +265,7 @@ impl Metrics {
     }
 }
 
-/// The gauge that says when the certificate of this process ends.
+/// The gauge that says when the certificate of this process expires.
 pub struct CertificateExpiry(Gauge<f64, AtomicU64>);
 
 impl CertificateExpiry {
@@ -297,7 +297,7 @@ pub fn router_text(bounds: &BoundCounters, credentials: Option<&Credentials>) ->
     metrics_text(&registry)
 }
 
-/// With buckets from 16 µs to 17 s, each twice as large as the one before.
+/// Creates a histogram with buckets from 16 µs to 17 s, each twice as large as the one before.
 fn histogram() -> Histogram {
     Histogram::new(exponential_buckets(16e-6, 2.0, 21))
 }

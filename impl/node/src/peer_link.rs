@@ -4,10 +4,10 @@ use katakv_policy::takeover::RoundTrips;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Questions leave five times a second, so these take 1.6 s.
+/// How many health questions may be unanswered. At five questions a second, these take 1.6 s.
 pub(crate) const UNANSWERED_MAX: u32 = 8;
 
-/// So many of the peer's questions span more time than any two of its heartbeats.
+/// How many arrival times of the peer's questions are kept. They span more time than any two heartbeats.
 const QUESTIONS_KEPT: usize = 3;
 
 #[derive(Debug, Default)]
@@ -50,20 +50,20 @@ impl Link {
         self.questions_at[QUESTIONS_KEPT - 1] = Some(Instant::now());
     }
 
-    /// Whether the link has been working off a backlog `within` the last time.
+    /// Whether bytes of a backlog have arrived less than `within` ago.
     pub(crate) fn is_busy(&self, within: Duration) -> bool {
         self.backlog_at.is_some_and(|at| at.elapsed() < within)
     }
 
-    /// Whether the peer's questions have not arrived `within` the last time, although no backlog holds them up. A peer that
-    /// has never asked may not have connected yet.
+    /// Whether the peer's last question is at least `within` old, although no backlog holds up the next. A
+    /// peer that has never asked is not quiet, because it may not have connected yet.
     pub(crate) fn is_quiet(&self, within: Duration) -> bool {
         let asked_at = self.questions_at[QUESTIONS_KEPT - 1];
         asked_at.is_some_and(|at| at.elapsed() >= within) && !self.is_busy(within)
     }
 
-    /// Whether a heartbeat that has been missing `since` then may wait in the backlog. The peer's questions wait in the same queue.
-    /// If several of those have come through, the peer has sent no heartbeat.
+    /// Whether a heartbeat that is missing `since` then may be stuck in the backlog. The peer's questions
+    /// share that queue, so if several of them have arrived, the peer has sent no heartbeat.
     pub(crate) fn may_hold_heartbeat(&self, since: Instant, within: Duration) -> bool {
         self.is_busy(within) && self.questions_at[0] <= Some(since)
     }

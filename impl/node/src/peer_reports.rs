@@ -57,7 +57,7 @@ impl PeerReports {
         }
     }
 
-    /// Notes the answer of `node` to whether it is suspect.
+    /// Notes whether `node` has reported that its store is suspect.
     pub(crate) fn note_suspicion(&self, node: NodeId, is_suspect: bool) {
         match is_suspect {
             true => self.suspects.lock().insert(node),

@@ -1,4 +1,4 @@
-//! The connections from this node to the others. They come and go with the layout, and carry it.
+//! The connections from this node to the others. They follow the layout, and tell the peers when it changes.
 //!
 //! A node connects to all others, also to those that share no partition with it. The bootstrap needs that. Once the layout has
 //! changed, each connection begins with it. So news reaches a node that holds nothing, or that knows none of today's nodes.
@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;
 
-/// See the module. Clones share them.
+/// The outgoing connection to each peer. Clones share the connections.
 #[derive(Clone, Debug, Default)]
 pub struct Peers(Arc<RwLock<BTreeMap<NodeId, Arc<PeerConnection>>>>);
 
@@ -34,7 +34,7 @@ impl Peers {
         self.0.read().get(&peer).cloned()
     }
 
-    /// In the order of their ids.
+    /// All connections, in the order of their peers' ids.
     pub(crate) fn all(&self) -> Vec<Arc<PeerConnection>> {
         self.0.read().values().cloned().collect()
     }
@@ -85,7 +85,7 @@ impl Peers {
                 let new = || Arc::new(PeerConnection::new(peer));
                 let connection = Arc::clone(self.0.write().entry(peer).or_insert_with(new));
                 if layout.version() > 0 {
-                    connection.tell(&layout);
+                    connection.announce_layout(&layout);
                 }
                 tasks.ensure(peer, || connect(connection));
             }

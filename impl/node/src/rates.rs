@@ -1,6 +1,6 @@
-//! How fast a partition is copied to a joining replica, if the operator has set a limit. The limit is for
-//! what the partition had when the move began, as a snapshot or as entries. Later writes go at once, or that
-//! replica might never catch up.
+//! Limits how fast a partition is copied to a joining replica, if the operator asks for that. The limit
+//! covers what the partition had when the move began, as a snapshot or as entries. Later writes are sent at
+//! once, or the replica might never catch up.
 
 use katakv_core::{NodeId, Partition};
 use parking_lot::Mutex;

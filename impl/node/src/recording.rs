@@ -13,7 +13,7 @@ use std::sync::Arc;
 const LAST_BYTES: u64 = 64;
 
 impl Recorder {
-    /// Begins with the node as it is after recovery.
+    /// Starts an event log whose first events are the node's replicas after recovery.
     ///
     /// # Errors
     /// [`ServeError::Record`] or [`ServeError::Store`].

@@ -6,7 +6,7 @@ use katakv_wire::span::Span;
 use katakv_wire::wire::{BootstrapId, ClientReply, ClusterId, Response};
 use tokio::sync::OwnedSemaphorePermit;
 
-/// Who replies.
+/// The identity of the node, which every response carries.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Responder {
     pub(crate) cluster: ClusterId,
@@ -31,7 +31,7 @@ pub struct ReplySlot {
     pub(crate) reply: ReplyPermit,
     /// The request's share of the budget for requests in flight.
     pub(crate) permit: Option<OwnedSemaphorePermit>,
-    /// It ends with the reply.
+    /// The request's tracing span, which ends with the reply.
     pub(crate) span: Span,
 }
 
@@ -42,7 +42,7 @@ impl ReplySlot {
         self.send(reply);
     }
 
-    /// Replies with anything else.
+    /// Sends any kind of reply, or `Busy` if there is no memory for it.
     pub(crate) fn send(self, reply: ClientReply) {
         self.reply.send(reply, || self.responder.response(Refusal::Busy));
     }
@@ -50,7 +50,7 @@ impl ReplySlot {
 
 #[cfg(test)]
 impl ReplySlot {
-    /// Of a request that is the only one, and what takes its reply.
+    /// Returns a slot with a queue of its own, and a function that takes the reply out of that queue.
     pub(crate) fn alone() -> (ReplySlot, impl FnMut() -> Option<ClientReply>) {
         let (reply, answer) = ReplyPermit::alone(usize::MAX);
         let slot = ReplySlot {

@@ -17,7 +17,7 @@ use std::time::Duration;
 
 /// The first pause between two rounds of questions to all nodes. It doubles each time.
 const ASK_PAUSE_MIN: Duration = Duration::from_millis(20);
-/// The longest such pause.
+/// The longest pause between two rounds of questions.
 const ASK_PAUSE_MAX: Duration = Duration::from_secs(1);
 
 /// How far this node is in an upgrade.
@@ -25,12 +25,12 @@ const ASK_PAUSE_MAX: Duration = Duration::from_secs(1);
 pub struct Upgrade {
     dir: DirWriter,
     identity: Identity,
-    /// What the disk has.
+    /// The state as it is on disk.
     state: Watched<UpgradeState>,
 }
 
 impl Upgrade {
-    /// Of the node in `dir`, whose disk has `state`.
+    /// Creates the upgrade state of the node in `dir`, whose disk has `state`.
     pub fn new(dir: DirWriter, identity: Identity, state: UpgradeState) -> Arc<Upgrade> {
         Arc::new(Upgrade {
             dir,
@@ -52,7 +52,7 @@ impl Upgrade {
         }
     }
 
-    /// The version of a connection with a peer that has greeted as `peer`. Nothing else may pass on it before this returns.
+    /// Agrees on a version with a peer that has greeted as `peer`. Call this before any other traffic.
     ///
     /// If the directory has an earlier version than this program speaks, the version is raised here, and not at the start.
     /// So a node that finds only older programs can still go back. Raising needs no promises, because the peer speaks the
@@ -68,7 +68,7 @@ impl Upgrade {
         self.state.until(|state| state.active > version).await;
     }
 
-    /// Makes the next state durable, and then known. After an error the state is as it was.
+    /// Applies `next` to the state, syncs the result, and then publishes it. An error changes nothing.
     pub(crate) async fn change(
         self: &Arc<Self>,
         next: impl Fn(UpgradeState) -> UpgradeState + Send + 'static,

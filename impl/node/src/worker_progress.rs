@@ -1,4 +1,4 @@
-//! Whether the workers get on with their work.
+//! Tracks whether the workers make progress.
 //!
 //! Each worker notes when it waits for events. So the node can say at once that it is alive, however many
 //! requests wait for the workers.
@@ -18,7 +18,7 @@ pub struct WorkerProgress([Mutex<Iterations>; WORKERS_MAX.get()]);
 struct Iterations {
     /// `None` while the worker waits for events.
     busy_since: Option<Instant>,
-    /// The longest one that has ended since [`WorkerProgress::take_longest`].
+    /// The longest iteration that has ended since [`WorkerProgress::take_longest`].
     longest: Duration,
 }
 
@@ -29,7 +29,7 @@ impl Iterations {
 }
 
 impl WorkerProgress {
-    /// A worker waits for `events`. It is busy from then on, until it waits again.
+    /// Awaits `events` for `worker`, which counts as busy from then until its next wait.
     pub async fn wait<T>(&self, worker: usize, events: impl Future<Output = T>) -> T {
         self.set(worker, None);
         let events = events.await;

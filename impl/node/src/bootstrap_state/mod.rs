@@ -23,18 +23,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-/// How often a node that is new counts the time that it has waited.
+/// How often a new node advances its bootstrap timeout.
 const TICK: Duration = Duration::from_millis(250);
-/// After how many of these it says for whom it waits: shortly before the bootstrap timeout.
+/// After how many ticks the node logs whom it waits for. This is shortly before the bootstrap timeout.
 const TICKS_UNTIL_WARNING: u32 = 16;
 
-/// See the module. Before the node has opened its data, nothing is stopped or held back.
+/// The node's bootstrap state. It stops and holds back nothing until the node has opened its data.
 #[derive(Debug, Default)]
 pub struct BootstrapState {
     opened: OnceLock<Opened>,
-    /// Whether any partition is stopped. Each message and request asks.
+    /// Whether any partition is stopped. Cached, because every message and request checks it.
     is_stopped: AtomicBool,
-    /// Set once the bootstrap is decided. Each request asks.
+    /// The bootstrap's id, once the bootstrap is decided. Cached, because every request needs it.
     id: OnceLock<Option<BootstrapId>>,
     /// For each replica in its rollback check: the peers that have not answered.
     pub(crate) awaited: Mutex<BTreeMap<Partition, Vec<NodeId>>>,
@@ -48,12 +48,12 @@ struct Opened {
     peers: Peers,
     layout: KnownLayout,
     bootstrap: Watched<Bootstrap>,
-    /// Locked from reading the state until the new one is there.
+    /// Serializes changes: held from reading the state until the new state is in place.
     changing: tokio::sync::Mutex<()>,
 }
 
 impl BootstrapState {
-    /// The node has opened its data.
+    /// Initializes the state, once the node has opened its data.
     pub(crate) fn open(
         &self,
         config: &ServerConfig,
@@ -82,7 +82,7 @@ impl BootstrapState {
         self.opened.get().map(|opened| question(&opened.bootstrap.now()))
     }
 
-    /// What a connection to a peer begins with.
+    /// Queues this node's introduction, with which every connection to a peer begins.
     pub(crate) fn introduce_to(&self, peer: &PeerConnection) {
         if let Some(opened) = self.opened.get() {
             let bootstrap = opened.bootstrap.now();
@@ -90,12 +90,12 @@ impl BootstrapState {
         }
     }
 
-    /// Whether the messages of `peer` are taken.
+    /// Whether the node accepts messages from `peer`.
     pub(crate) fn admits(&self, peer: NodeId) -> bool {
         self.ask(|bootstrap| bootstrap.admits(peer)).unwrap_or(true)
     }
 
-    /// Whether `peer` is of another bootstrap.
+    /// Whether `peer` belongs to another bootstrap.
     pub(crate) fn is_stranger(&self, peer: NodeId) -> bool {
         self.ask(|bootstrap| bootstrap.strangers().any(|stranger| stranger == peer)) == Some(true)
     }
@@ -115,7 +115,7 @@ impl BootstrapState {
         self.ask(Bootstrap::is_outnumbered) == Some(true)
     }
 
-    /// How the directory has come to its cluster.
+    /// How this node's directory joined its cluster.
     pub(crate) fn joined(&self) -> Joined {
         self.ask(Bootstrap::joined).unwrap_or(Joined::NotYet)
     }
@@ -126,7 +126,7 @@ impl BootstrapState {
             .unwrap_or(Epoch::ZERO)
     }
 
-    /// What tokens call the bootstrap, if anything.
+    /// The id by which session tokens name the bootstrap, if it has one.
     pub(crate) fn id(&self) -> Option<BootstrapId> {
         if let Some(id) = self.id.get() {
             return *id;
@@ -157,7 +157,7 @@ impl BootstrapState {
             && self.ask(|bootstrap| bootstrap.stops(partition)) == Some(true)
     }
 
-    /// A peer has introduced itself on `connection`.
+    /// Notes the `origin` with which `peer` has introduced itself on `connection`.
     pub(crate) async fn hear(
         self: &Arc<Self>,
         peer: NodeId,
@@ -168,7 +168,7 @@ impl BootstrapState {
             .await
     }
 
-    /// This node has tried to connect to `peer`. `is_listening`: something has accepted the connection.
+    /// Notes an attempt to connect to `peer`. `is_listening` says whether the connection was accepted.
     pub(crate) async fn dial(self: &Arc<Self>, peer: NodeId, is_listening: bool) {
         if self.joined() == Joined::NotYet
             && let Err(error) = self
@@ -195,10 +195,11 @@ impl BootstrapState {
         self.update(|bootstrap| bootstrap.forget(peer));
     }
 
-    /// Makes the next origin durable, then tells the peers, and only then acts on it. After an error all is as it was.
+    /// Applies `change`: syncs the new origin, tells the peers, and only then acts on it. An error leaves the
+    /// state unchanged.
     async fn change(self: &Arc<Self>, change: impl Fn(&mut Bootstrap) + Send + 'static) -> io::Result<()> {
         let state = Arc::clone(self);
-        // It runs to its end, even if the connection that has caused it is closed.
+        // A separate task completes the change, even if the connection that caused it is closed.
         let changed = tokio::spawn(async move {
             let Some(opened) = state.opened.get() else {
                 return Ok(());
@@ -217,7 +218,7 @@ impl BootstrapState {
             state.update(change);
             if before.origin().is_decided() != next.origin().is_decided() {
                 tracing::info!(origin = ?next.origin(), "this node knows how its cluster was bootstrapped");
-                // The questions that peers have asked until now were dropped.
+                // The peers' questions were dropped until now, so treat each peer as newly connected.
                 opened
                     .peers
                     .all()
@@ -256,7 +257,6 @@ impl BootstrapState {
 
     /// Counts the bootstrap timeout. Returns when time changes nothing any more.
     pub async fn count_time(self: Arc<Self>) {
-        // The node knows its bootstrap, and time changes nothing any more.
         let is_over = |bootstrap: &Bootstrap| {
             let mut later = bootstrap.clone();
             later.wait(u64::MAX);

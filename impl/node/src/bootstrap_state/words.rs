@@ -1,4 +1,5 @@
-//! What keeps a node from its work, for the log, `/readyz` and `katakv status`. The subject of each sentence is the node.
+//! Explains what keeps a node from working, for the log, `/readyz` and `katakv status`. Each text omits its
+//! subject, which is the node.
 
 use super::BootstrapState;
 use katakv_core::{NodeId, Partition};
@@ -8,7 +9,7 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 
 impl BootstrapState {
-    /// For `katakv status`.
+    /// What the node waits for and what it has stopped, for `katakv status`.
     pub(crate) fn hindrances(&self, node: NodeId) -> Hindrances {
         let stopped = self.stopped();
         let refuses = self.refuses().filter(|_| stopped.is_none());
@@ -43,7 +44,7 @@ impl BootstrapState {
         ))
     }
 
-    /// Which partitions it has stopped and why, if any.
+    /// Describes which partitions the node has stopped and why, if any.
     pub fn stopped(&self) -> Option<String> {
         let opened = self.opened.get()?;
         let bootstrap = opened.bootstrap.now();
@@ -106,7 +107,7 @@ fn waits_for_bootstrap(bootstrap: &Bootstrap, own: NodeId) -> String {
     }
 }
 
-/// `n1, n2`, unless there is none.
+/// Formats the items as `n1, n2`. `None` if there are no items.
 fn list(all: impl IntoIterator<Item: Display>) -> Option<String> {
     let all = Vec::from_iter(all.into_iter().map(|one| one.to_string()));
     (!all.is_empty()).then(|| all.join(", "))

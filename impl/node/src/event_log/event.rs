@@ -13,8 +13,8 @@ pub enum Event {
     /// The process has opened the node's directory. This is the first event of a file. A `Recovered` for each
     /// partition of the node follows.
     Started { cluster: ClusterId, node: NodeId },
-    /// A replica after recovery. It has the content of its store only if its log is compacted: otherwise the
-    /// log has all.
+    /// A replica after recovery. It includes the content of its store only if its log is compacted, because
+    /// otherwise the log has all the data.
     Recovered {
         partition: Partition,
         #[serde(with = "katakv_core::stored::node")]
@@ -73,12 +73,12 @@ impl fmt::Display for End {
 pub struct Checksum {
     /// The length of the encoding.
     pub bytes: u32,
-    /// Its CRC-32C.
+    /// The CRC-32C of the encoding.
     pub crc: u32,
 }
 
 impl Checksum {
-    /// Of bytes.
+    /// The checksum of `bytes`.
     pub fn of_bytes(bytes: &[u8]) -> Checksum {
         Checksum {
             bytes: bytes.len() as u32,
@@ -86,15 +86,15 @@ impl Checksum {
         }
     }
 
-    /// Of a value's encoding. It uses the memory of `scratch`.
+    /// The checksum of a value's encoding. `scratch` is the buffer for encoding it.
     pub fn of<T: Serialize>(value: &T, scratch: &mut Vec<u8>) -> Checksum {
         scratch.clear();
         codec::encode_into(scratch, value);
         Checksum::of_bytes(scratch)
     }
 
-    /// Of a snapshot: the sender's epoch and the epoch history. The data is not part of it, because each
-    /// store has its own name for that.
+    /// The checksum of a snapshot's epoch and epoch history. It leaves out the data, because each store has
+    /// its own name for that.
     pub fn of_state(epoch: Epoch, epoch_history: &EpochHistory, scratch: &mut Vec<u8>) -> Checksum {
         Checksum::of(&(epoch, epoch_history), scratch)
     }

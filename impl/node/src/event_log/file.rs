@@ -21,9 +21,9 @@ use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 const MAGIC: [u8; 8] = *b"katakvTP";
-/// The version of the events and of everything in them. It changes when the bytes of any do, or the protocol.
+/// The version of the file format. It changes when the encoding of any event or the protocol changes.
 const VERSION: u32 = 13;
-/// That of 0.1.0, whose events have the same bytes.
+/// The version that release 0.1.0 wrote. Its events have the same encoding.
 const VERSION_7: u32 = 7;
 /// The first version whose header has a checksum.
 const VERSION_11: u32 = 11;
@@ -117,7 +117,7 @@ impl EventLogWriter {
     /// # Errors
     /// [`EventLogError`]: nothing is recorded.
     pub fn create(dir: &Path, node: NodeId) -> Result<EventLogWriter, EventLogError> {
-        // They hold everything that clients write.
+        // Only the owner gets access, because event logs hold everything that clients write.
         let created = DirBuilder::new().recursive(true).mode(0o700).create(dir);
         created.map_err(EventLogError::io(dir))?;
         let path = path(dir, node, files(dir, node)?.len() as u32 + 1);
@@ -186,7 +186,7 @@ impl EventLogReader {
         let read = (&mut file).take(known[0].len() as u64).read_to_end(&mut found);
         read.map_err(EventLogError::io(path))?;
         let (checked, checksum) = found.split_at(CHECKSUM_AT.min(found.len()));
-        // One damaged byte leaves either half as it was, so the file is not taken for an older one.
+        // One damaged byte leaves one half of the header intact, so damage is not taken for an older file.
         let shares_half = |own: &Vec<u8>| checked == &own[..CHECKSUM_AT] || checksum == &own[CHECKSUM_AT..];
         let offset = if known.contains(&found) {
             found.len() as u64
@@ -276,7 +276,7 @@ impl EventLogReader {
         self.version
     }
 
-    /// The file.
+    /// The path of the file.
     pub fn path(&self) -> &Path {
         &self.path
     }

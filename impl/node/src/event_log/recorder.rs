@@ -14,7 +14,7 @@ use std::sync::Arc;
 pub struct EventLogConfig {
     /// The directory. The nodes of a cluster may share it.
     pub dir: PathBuf,
-    /// How many bytes all files of this node there may take. Recording ends at this limit.
+    /// How many bytes this node's files in `dir` may take together. Recording ends at this limit.
     pub bytes_max: u64,
 }
 
@@ -23,11 +23,11 @@ pub struct EventLogConfig {
 pub struct Recorder {
     /// The events of this iteration.
     buffer: Vec<u8>,
-    /// Memory for checksums.
+    /// A reused buffer for encoding the values whose checksums are recorded.
     scratch: Vec<u8>,
-    /// The messages of this iteration that have entries. Mostly another follower gets the same.
+    /// The checksums of this iteration's messages with entries. Another follower usually gets the same.
     recent_sums: Vec<(PeerFrame, Checksum)>,
-    /// `None` if nothing is recorded, or nothing more.
+    /// `None` if recording is off or has ended.
     shared: Option<Arc<SharedLog>>,
 }
 
@@ -118,7 +118,7 @@ impl Recorder {
         }
     }
 
-    /// A request was deferred.
+    /// Records that a request was deferred.
     pub fn deferred(&mut self, request: RequestId) {
         self.put(&Event::Deferred { request });
     }
@@ -128,8 +128,8 @@ impl Recorder {
         self.put(&Event::Armed { partition, timer });
     }
 
-    /// All effects so far are executed, except that the messages are yet to leave. The iteration must have
-    /// its place in the log before a peer can react to them.
+    /// Records that all effects so far are executed. Call this before the messages leave: the iteration must
+    /// be in the event log before a peer can react to them.
     pub fn effects_executed(&mut self) {
         self.put(&Event::EffectsExecuted);
         self.recent_sums.clear();

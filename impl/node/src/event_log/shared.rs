@@ -18,7 +18,7 @@ use tokio::time::Instant;
 
 /// The size at which a block is written.
 const BLOCK_BYTES: usize = 128 << 10;
-/// How much may wait for the file. No worker does: beyond this, recording ends.
+/// How many bytes may be queued for the file. Beyond this, recording ends, so that no worker has to wait.
 const WAITING_BYTES_MAX: usize = 64 << 20;
 /// How long a node that ends waits for the file.
 const LAST_BLOCKS_TIMEOUT: Duration = Duration::from_secs(3);
@@ -41,7 +41,7 @@ struct State {
 }
 
 impl SharedLog {
-    /// With room for `left` bytes.
+    /// Creates a log that may write `left` more bytes.
     pub(crate) fn new(mut writer: EventLogWriter, left: u64) -> io::Result<SharedLog> {
         let has_failed = Arc::<AtomicBool>::default();
         let failed = Arc::clone(&has_failed);
@@ -114,7 +114,6 @@ impl State {
         self.ended = true;
     }
 
-    /// Writes the block to the file.
     fn flush(&mut self) {
         self.flushed_at = Instant::now();
         if !self.file.push(mem::take(&mut self.block)) {

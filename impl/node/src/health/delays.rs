@@ -6,7 +6,7 @@ use katakv_policy::delays::Delays;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// From how slow on a quorum is reported, and how often.
+/// The delay, in microseconds, at which the node warns of a slow quorum.
 const SLOW_US: u64 = 100_000;
 pub(super) const SLOW_REPORTED_EVERY: Duration = Duration::from_secs(60);
 

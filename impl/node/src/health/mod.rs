@@ -1,5 +1,5 @@
-//! Whether this node and its peers can do their duty. The core's [`Diagnosis`] decides. This measures, asks the peers,
-//! and answers all who depend on it: the workers, the connections, probes, `status` and metrics.
+//! Tracks the health of this node and its peers. The core's [`Diagnosis`] decides. This module measures, asks
+//! the peers, and answers the workers, the connections, probes, `status` and metrics.
 
 mod delays;
 #[cfg(test)]
@@ -30,15 +30,16 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::{Instant, MissedTickBehavior, interval_at};
 
-/// From how wrong on a clock is reported.
+/// The clock error above which the node logs a warning.
 const CLOCK_ERROR_MAX_MS: u64 = 1000;
 
-/// Crawling reads count only once they keep a worker from its other requests for so long. Peers do not say how long their reads
-/// take, so a node that keeps up must not hand over: its peers may be as slow, and would fall behind with its load.
+/// Slow reads count as a fault only once they keep a worker from its other requests for this long. Peers do
+/// not report their read times, so a node that keeps up must not hand over its leaderships: its peers may be
+/// as slow, and would fall behind with its load.
 const BACKLOG: Duration = Duration::from_secs(1);
 
-/// For how long after the store of a peer has hung, crawling reads do not make this node sick. So if all nodes fall behind,
-/// the partitions do not go round.
+/// How long after a peer's store has hung, slow reads do not make this node sick. This keeps leaderships from
+/// circling among the nodes when all of them fall behind.
 const PEER_STORE_HUNG_FOR: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Default)]
@@ -47,14 +48,14 @@ pub struct Health {
     disk_space: Arc<DiskSpace>,
     pub clock: Arc<Clock>,
     pub leaders: Arc<LocalLeaders>,
-    /// Whether its replicas may do their duty at all.
+    /// The bootstrap state, which decides whether the node's replicas may run at all.
     pub bootstrap: Arc<BootstrapState>,
     pub peer_reports: Arc<PeerReports>,
     pub scrub: Arc<Scrub>,
-    /// Of the log and the store, once they are open.
+    /// The stopwatches of the log and of the store, once these are open.
     stopwatches: OnceLock<[Arc<Stopwatch>; 2]>,
     pub(crate) slow_reads: OnceLock<Arc<SlowReads>>,
-    /// Whether a worker has had a [`BACKLOG`] since the reads began to crawl. Short iterations come between the long ones.
+    /// Whether a worker has had a [`BACKLOG`] since reads became slow. Short iterations do not reset it.
     falls_behind: AtomicBool,
     /// When a peer has last said that its store hangs.
     peer_store_hung_at: Mutex<Option<Instant>>,
@@ -65,7 +66,7 @@ pub struct Health {
     /// When the node last examined itself, and when it last found that it had been paused.
     examined_at: Mutex<Option<Instant>>,
     resumed_at: Mutex<Option<Instant>>,
-    /// When it has last warned of slow disks or links.
+    /// When the node last warned of slow disks or links.
     warned: Mutex<Option<Instant>>,
     /// Notified whenever the backlog of a slow link to or from a peer has moved on.
     pub(crate) backlog_moves: Notify,
@@ -81,7 +82,7 @@ impl Health {
         }
     }
 
-    /// The node has opened its data.
+    /// Registers the stopwatches of the log and the store, once the node has opened its data.
     pub(crate) fn watch(&self, log: Arc<Stopwatch>, store: Arc<Stopwatch>) {
         self.stopwatches.get_or_init(|| [log, store]);
     }
@@ -90,7 +91,7 @@ impl Health {
         self.store_is_full.store(is_full, Ordering::Relaxed);
     }
 
-    /// What keeps this node from leading.
+    /// The fault that keeps this node from leading, if any.
     pub fn fault(&self) -> Option<HealthFault> {
         self.diagnosis.lock().fault
     }
@@ -116,7 +117,7 @@ impl Health {
         self.slow_reads.get().is_some_and(|reads| reads.crawl())
     }
 
-    /// Whether it is sick, and has waited for its disk for as long as a worker may take.
+    /// Whether the node is sick, and has waited for its disk for as long as a worker's iteration may take.
     pub fn has_hung_for_long(&self) -> bool {
         let Vitals { log, store, .. } = self.vitals();
         let waited = Duration::from_micros(log.waiting_us.max(store.waiting_us));
@@ -144,7 +145,7 @@ impl Health {
         connection.map_or(PeerHealth::Silent, |connection| connection.health())
     }
 
-    /// Each node to which this one connects.
+    /// The health of each node to which this one connects.
     pub fn peers(&self) -> impl Iterator<Item = (NodeId, PeerHealth)> {
         self.peers
             .all()
@@ -152,7 +153,7 @@ impl Health {
             .map(|connection| (connection.peer, connection.health()))
     }
 
-    /// What keeps `peer` from taking over any partition from this node.
+    /// The reason, if any, why `peer` cannot take over any partition from this node.
     pub(crate) fn blocker(&self, peer: NodeId) -> Option<TransferBlocker> {
         match self.of(peer) {
             PeerHealth::Silent => Some(TransferBlocker::Silent),
@@ -176,18 +177,18 @@ impl Health {
         }
     }
 
-    /// Each peer that has such a transfer blocker.
+    /// Each peer that cannot take over any partition from this node, with the reason.
     pub fn blockers(&self) -> impl Iterator<Item = (NodeId, TransferBlocker)> {
         let peers = self.peers.all().into_iter();
         peers.filter_map(|connection| Some((connection.peer, self.blocker(connection.peer)?)))
     }
 
-    /// Whether one of these replicas is a fit peer.
     fn has_fit_peer(&self, replicas: impl IntoIterator<Item = NodeId>) -> bool {
         replicas.into_iter().any(|peer| self.of(peer) == PeerHealth::Fit)
     }
 
-    /// The same, or none of them answers: then this node is the one that is cut off, and they may well be fit.
+    /// Whether a peer among `replicas` is fit, or none answers: then this node is cut off, and they may be
+    /// fit.
     pub(crate) fn may_have_fit_peer(&self, replicas: &[NodeId]) -> bool {
         self.has_fit_peer(replicas.iter().copied())
             || replicas.iter().all(|peer| self.of(*peer) == PeerHealth::Silent)
@@ -204,7 +205,7 @@ impl Health {
     }
 
     /// Whether nothing arrives any more on the connection that carries the messages of `peer`.
-    pub(crate) fn has_stopped_calling(&self, peer: NodeId) -> bool {
+    pub(crate) fn is_inbound_quiet(&self, peer: NodeId) -> bool {
         let connection = self.peers.get(peer);
         connection.is_some_and(|connection| connection.link.lock().is_quiet(bounds::HEALTH_KNOWN_FOR))
     }
@@ -237,7 +238,7 @@ impl Health {
     /// Examines the node and asks its peers, for ever.
     pub async fn run(self: Arc<Self>, metrics: Arc<Metrics>) {
         let period = bounds::EXAMINED_EVERY;
-        // Together with the heartbeats of idle partitions, so that an idle node wakes up once for both.
+        // Align with the heartbeats of idle partitions, so that an idle node wakes up once for both.
         let since = platform::unix_time().as_nanos() % period.as_nanos();
         let mut ticks = interval_at(
             Instant::now() + period - Duration::from_nanos(since as u64),
@@ -272,7 +273,7 @@ impl Health {
         }
     }
 
-    /// The workers' longest iteration since the last examination has taken `busy_for`.
+    /// Updates the node's diagnosis. `busy_for` is the workers' longest iteration since the last call.
     pub(crate) fn examine(&self, busy_for: Duration) {
         if self.is_examination_overdue() {
             *self.resumed_at.lock() = Some(Instant::now());

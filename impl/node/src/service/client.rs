@@ -39,7 +39,7 @@ impl Service for NodeService<'_> {
         let span = Span::below("node", span);
         span.set_attribute("node", shared.responder().node);
         let permit = shared.admission.admit(&request);
-        // From here on it counts as a request in flight.
+        // From here on the request counts against the budget for requests in flight.
         drop(memory);
         let busy = || {
             permit.is_none().then(|| {
@@ -80,7 +80,7 @@ impl Service for NodeService<'_> {
         self.shared.closing.begun()
     }
 
-    /// Requests that need the followers wait for these links.
+    /// Resolves when a slow peer link makes progress. Requests that need the followers wait for such links.
     fn progress(&self) -> impl Future<Output = ()> + Send {
         self.shared.health.backlog_moves.notified()
     }
@@ -100,7 +100,7 @@ pub(super) fn wrong_cluster(shared: &Shared, cluster: Option<ClusterId>) -> Opti
     Some(WrongCluster { own, other }.into())
 }
 
-/// Why the node does not execute a request, if it does not: first what will never change, busy or not.
+/// The reply that rejects a request, if any. Permanent errors come before those that depend on load.
 fn reject(shared: &Shared, cluster: Option<ClusterId>, request: &ClientRequest) -> Option<ClientReply> {
     let id = shared.config.id;
     if let Some(error) = wrong_cluster(shared, cluster) {
@@ -128,7 +128,7 @@ fn reject(shared: &Shared, cluster: Option<ClusterId>, request: &ClientRequest) 
     {
         Mechanism::DiskFull.reached();
         shared.capacity.counters.reached(Bound::DiskSpace);
-        // Then another node leads, or is about to. `DiskFull` would make the client give up.
+        // If a peer may be fit, it leads or soon will. `DiskFull` would make the client give up.
         let replicas = layout().replicas(*partition);
         let refusal = match shared.disk_space.is_low() && shared.health.may_have_fit_peer(&replicas) {
             true => Refusal::Busy,
@@ -139,7 +139,7 @@ fn reject(shared: &Shared, cluster: Option<ClusterId>, request: &ClientRequest) 
     None
 }
 
-/// Whether a follower takes what a request writes. One that does not would not take any delete after it, either.
+/// Whether a follower has room for the request's write. One without room would also miss all later deletes.
 pub fn followers_have_room(shared: &Shared, partition: Partition, body: &RequestBody) -> bool {
     let followers = shared
         .cluster

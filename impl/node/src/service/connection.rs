@@ -28,7 +28,7 @@ use std::sync::Arc;
 /// What all connections share.
 pub struct Shared {
     pub config: ServerConfig,
-    /// Without them, everybody may do everything.
+    /// The node's credentials. Without any, everybody may do everything.
     pub credentials: Option<Credentials>,
     pub inbox: Inbox,
     /// Where snapshot parts go.
@@ -46,7 +46,7 @@ pub struct Shared {
     pub cluster: Cluster,
     /// The version that the node uses.
     pub upgrade: Arc<Upgrade>,
-    /// Given when the node stops.
+    /// Signalled when the node stops.
     pub closing: Closing,
 }
 
@@ -89,7 +89,7 @@ pub async fn serve(
     };
     if let Some(removed) = sender.filter(|node| shared.cluster.known.now().is_removed(*node)) {
         if matches!(purpose, Purpose::Peer { cluster, .. } if cluster == shared.config.cluster) {
-            layout::tell_removed((reader, writer), &shared).await;
+            layout::notify_removed((reader, writer), &shared).await;
         }
         return Err(ConnectionError::NotAPeer(removed));
     }
@@ -110,7 +110,7 @@ pub async fn serve(
             Err(ConnectionError::WrongNode { own, from, to })
         }
         Purpose::Peer { greeting, from, .. } => {
-            // Otherwise any client could vote for a node, or replace all data.
+            // Without this check, any client could vote in a node's name, or replace all data.
             if let Some(holder) = holder.filter(|holder| *holder != Holder::Node(from)) {
                 return Err(ConnectionError::Impostor { from, holder });
             }
@@ -129,7 +129,7 @@ pub async fn serve(
             }
             let _permit =
                 try_acquire(&shared.admission.peers, 1).ok_or(ConnectionError::TooManyConnections)?;
-            // Clients cannot take the places of peers.
+            // Free the client slot. Peers have slots of their own, which clients cannot take.
             drop(place);
             let ended = tokio::select! {
                 biased;

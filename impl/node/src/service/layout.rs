@@ -1,4 +1,4 @@
-//! A request about the layout to this node.
+//! Answers requests about the layout.
 
 use super::connection::Shared;
 use super::from_peer::FromPeer;
@@ -11,7 +11,7 @@ use katakv_wire::wire::{Error, LAYOUT_FOLLOWS, LAYOUT_WAIT, LayoutChange, Upgrad
 use tokio::io::AsyncWriteExt;
 use tokio::time::timeout;
 
-/// The layout. It waits for one that is `later_than` that version, but not for long.
+/// Replies with the layout. Waits briefly for one whose version is `later_than` the given one.
 pub(super) async fn layout(shared: &Shared, later_than: Option<u64>) -> UpgradeReply {
     let news = shared
         .cluster
@@ -30,7 +30,7 @@ pub(super) async fn layout(shared: &Shared, later_than: Option<u64>) -> UpgradeR
     UpgradeReply::Layout(shared.config.cluster, shared.cluster.known.now().clone().into())
 }
 
-/// Has the worker make the change, if it leads.
+/// Asks the partition's worker to make `change`, which only a leader does.
 pub(super) async fn change(shared: &Shared, change: LayoutChange) -> Result<UpgradeReply, Error> {
     Ok(
         match shared.inbox.change_layout(change.partition()?, change).await {
@@ -42,9 +42,9 @@ pub(super) async fn change(shared: &Shared, change: LayoutChange) -> Result<Upgr
     )
 }
 
-/// Tells a peer that it is removed. It has no other way to find out. A stranger only has the id of the removed node, and
-/// would believe it, too.
-pub(super) async fn tell_removed((mut reader, mut writer): (Reader, WriteHalf), shared: &Shared) {
+/// Tells a peer that it was removed, since it has no other way to find out. A node of another bootstrap is
+/// not told: it only shares the removed node's id, but would believe the news.
+pub(super) async fn notify_removed((mut reader, mut writer): (Reader, WriteHalf), shared: &Shared) {
     let Ok(Ok(Some(first))) = timeout(HELLO_TIMEOUT, FromPeer::read(&mut reader)).await else {
         return;
     };
@@ -57,9 +57,9 @@ pub(super) async fn tell_removed((mut reader, mut writer): (Reader, WriteHalf), 
     frame::encode_as(UPGRADES, &mut bytes, &*shared.cluster.known.now());
     let tell = async {
         writer.write_all(&bytes).await?;
-        // To close with unread bytes would reset the connection, and the layout might be lost.
+        // Closing with unread bytes would reset the connection, and the layout might be lost.
         tokio::io::copy(&mut reader, &mut tokio::io::sink()).await
     };
-    // If it fails, the peer connects again.
+    // If sending fails, the peer connects again.
     let _ = timeout(LAST_WORDS_TIMEOUT, tell).await;
 }

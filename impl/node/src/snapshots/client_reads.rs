@@ -35,7 +35,6 @@ struct OpenSnapshot {
 }
 
 impl ClientSnapshots {
-    /// Replies with a page.
     pub(super) async fn read_page(&mut self, request: PageRequest, reply_slot: ReplySlot) {
         let (name, snapshot, epoch_history, after) = match request {
             PageRequest::First { .. } if !self.make_room() => return reply_slot.reply(Refusal::Busy),
@@ -43,7 +42,7 @@ impl ClientSnapshots {
                 snapshot,
                 epoch_history,
             } => {
-                // No client of an earlier process can have the same one.
+                // The name is random, so that no client of an earlier process has the same one.
                 let name = platform::rng().random();
                 (name, snapshot, Some(epoch_history), None)
             }

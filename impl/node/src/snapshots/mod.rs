@@ -61,7 +61,7 @@ pub struct SnapshotChannels {
     receive: Vec<UnboundedSender<IncomingPart>>,
 }
 
-// Once the tasks have ended, the node is about to. Then what is sent to them does not matter.
+// Errors of sending are ignored: once the tasks have ended, the node is about to end too.
 impl SnapshotChannels {
     /// A part of a snapshot has arrived, or the acknowledgement of one.
     pub(crate) fn incoming(&self, incoming: IncomingPart) {
@@ -83,7 +83,7 @@ impl SnapshotChannels {
         });
     }
 
-    /// A client wants a page of a snapshot.
+    /// Passes a client's request for a snapshot page to the sending task.
     pub(crate) fn page(&self, request: PageRequest, reply_slot: ReplySlot) {
         let _ = self.send.send(send::Event::Page(request, reply_slot));
     }
@@ -94,7 +94,7 @@ impl SnapshotChannels {
         let _ = self.send.send(send::Event::Cancel(partition));
     }
 
-    /// The protocol sends a snapshot.
+    /// Starts to send a snapshot that the protocol has produced.
     pub(crate) fn start(&self, outgoing: OutgoingSnapshot) {
         let _ = self.send.send(send::Event::Start(outgoing));
     }
@@ -118,7 +118,6 @@ pub fn channels() -> (SnapshotChannels, SnapshotQueues) {
 }
 
 impl SnapshotQueues {
-    /// Starts the tasks.
     pub(crate) fn serve(
         self,
         tasks: &mut JoinSet<()>,

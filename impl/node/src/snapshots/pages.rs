@@ -1,4 +1,4 @@
-//! The pages of one transfer. Several are read at once, because it takes long to find the place in each table.
+//! Reads the pages of one snapshot transfer, several at once, because seeking in each table is slow.
 
 use crate::peer_connection::EncodedPart;
 use katakv_core::{Bytes, Partition};

@@ -22,11 +22,11 @@ use katakv_storage::store::Stores;
 use std::mem;
 use tokio::sync::OwnedSemaphorePermit;
 
-/// In quarters of the memtable.
+/// How full the memtable is when writes are refused, and when entries are dropped, in quarters.
 const WRITES_REFUSED_FROM: usize = 2;
 const ENTRIES_DROPPED_FROM: usize = 3;
 
-/// What one worker has taken on.
+/// Tracks the memory that one worker's writes and replies take.
 pub(super) struct Backpressure {
     counters: BoundCounters,
     /// Writes that were acknowledged before they were applied. Their entries take memory, so they keep their
@@ -72,7 +72,7 @@ impl Backpressure {
         has_reached
     }
 
-    /// The write at `at` is acknowledged. If it is not applied yet, this takes its share.
+    /// Notes that the write at `at` is acknowledged. If it is not applied yet, keeps its `share` until it is.
     pub(super) fn acknowledged(
         &mut self,
         driver: &Driver,
@@ -96,7 +96,7 @@ impl Backpressure {
         (self.sent_bytes, self.is_behind) = (0, false);
     }
 
-    /// The driver has returned these.
+    /// Counts the bytes of the replies among the driver's `outputs`.
     pub(super) fn add_replies(&mut self, outputs: &[Output]) {
         self.reply_bytes += outputs.iter().map(Output::reply_bytes).sum::<usize>();
     }

@@ -26,7 +26,7 @@ const DOUBLINGS_MAX: u32 = 4;
 /// When a worker transfers leadership to another node.
 #[derive(Debug)]
 pub(super) struct Balance {
-    /// How long it has led before. `None` is never.
+    /// How long a node leads before the balancer may transfer its leadership. `None` means never.
     after: Option<Duration>,
     next: Instant,
     /// The partitions that the balancer has given away lately: to whom, and when.
@@ -36,10 +36,10 @@ pub(super) struct Balance {
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Backoff {
-    /// The node gets nothing before this time.
+    /// The node gets no leadership before this time.
     until: Option<Instant>,
     doublings: u32,
-    /// When the wait was doubled last. All that the node had got by then counts as one loss.
+    /// When the wait was last doubled. All leaderships that the node had got by then count as one loss.
     doubled: Option<Instant>,
 }
 

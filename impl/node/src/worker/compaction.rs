@@ -1,10 +1,9 @@
 //! Keeps the logs short, so that disk and memory stay bounded however much is written.
 //!
-//! After every so many bytes in the WAL, each worker has the store synced, compacts its replicas'
-//! logs up to what the store has, and appends a checkpoint that replaces its earlier records. Idle workers do
-//! it, too: the workers share the WAL's segments, and a segment is purged only when every worker has made a
-//! checkpoint after it. Short records may have entries that take much memory. So a worker also does it when
-//! its logs do.
+//! At fixed intervals of WAL bytes, each worker syncs the store, compacts its replicas' logs up to what the
+//! store has, and appends a checkpoint that replaces its earlier records. Idle workers do so too, because a
+//! shared WAL segment is purged only when every worker has made a checkpoint after it. A worker also makes a
+//! checkpoint when its logs take too much memory, since short records may have entries that take much.
 //!
 //! While the disk is nearly full, a checkpoint is due every few seconds if entries were applied. After it the
 //! store removes what was deleted.
@@ -34,8 +33,8 @@ const RETAINED_DIVISOR: u64 = 16 * PARTITIONS as u64;
 /// Entries usually take less memory than this many times the bytes of their records.
 const MEMORY_FACTOR: u64 = 4;
 
-/// The logs keep at most so many times the bytes between two checkpoints for followers that are catching up.
-/// Above this, the followers get another snapshot.
+/// The most that the logs keep for followers that are catching up, in checkpoint intervals. Above this, the
+/// followers get another snapshot.
 const RETAINED_INTERVALS_MAX: u64 = 4;
 
 /// How often there is a checkpoint while the disk is nearly full.
@@ -54,7 +53,7 @@ pub(super) struct WalUsage {
 }
 
 impl WalUsage {
-    /// `wal_bytes`: how long the WAL is when the node starts.
+    /// Creates the shared counters. `wal_bytes` is the length of the WAL when the node starts.
     pub(super) fn new(workers: usize, interval_bytes: u64, wal_bytes: u64) -> WalUsage {
         WalUsage {
             interval_bytes,
@@ -81,7 +80,7 @@ impl WalUsage {
 #[derive(Debug)]
 pub(super) struct CompactionProgress {
     usage: Arc<WalUsage>,
-    /// How many bytes had been appended when its last checkpoint was due.
+    /// How many bytes had been appended when this worker's last checkpoint was due.
     last_due_at: u64,
     /// [`log_bytes`] after the last checkpoint.
     kept_bytes: u64,
@@ -108,7 +107,7 @@ impl CompactionProgress {
         }
     }
 
-    /// These records go to the WAL.
+    /// Counts `records` as appended to the WAL.
     pub(super) fn appended(&self, records: &[(u8, Vec<u8>)]) {
         let bytes = bytes(records);
         self.usage.appended_bytes.fetch_add(bytes, Ordering::Relaxed);
@@ -129,7 +128,7 @@ impl CompactionProgress {
         log_bytes >= self.usage.interval_bytes.max(2 * self.kept_bytes)
     }
 
-    /// The same while the disk is nearly full, and so many entries are applied.
+    /// Whether a checkpoint is due on a nearly full disk. `applied` is the number of entries applied so far.
     fn is_due_on_low_disk(&mut self, applied: u64) -> bool {
         let (now, last) = (Instant::now(), &mut self.last_on_low_disk);
         let is_due = last.is_none_or(|(at, before)| before < applied && now - at > LOW_DISK_INTERVAL);
@@ -139,7 +138,7 @@ impl CompactionProgress {
         is_due
     }
 
-    /// A checkpoint repeats the whole log of each halted replica. Whether it frees as much as that, and fits on the disk.
+    /// Whether a checkpoint, which rewrites the logs of halted replicas, frees as much and fits on the disk.
     fn is_worth_halted_logs(&self, driver: &Driver, disk_space: &DiskSpace) -> bool {
         let nodes = driver.partitions().map(|partition| driver.node(partition));
         let halted = nodes.filter(|node| node.store().has_halted());
@@ -197,7 +196,7 @@ impl CompactionProgress {
         kept
     }
 
-    /// The records of the checkpoint of `worker`, once its logs are compacted. Without any, the compaction begins again.
+    /// The records of `worker`'s checkpoint, once its logs are compacted. On `None`, the compaction restarts.
     fn checkpoint(
         &mut self,
         driver: &Driver,
@@ -261,7 +260,7 @@ fn log_bytes(driver: &Driver) -> u64 {
     bytes.sum::<u64>() / MEMORY_FACTOR
 }
 
-/// From where on the log is needed, by followers that are catching up and by those that receive a snapshot.
+/// The lowest index from which catching-up followers or receivers of snapshots need the log.
 fn first_of(followers: Option<Index>, snapshots: Option<Index>) -> Option<Index> {
     followers.into_iter().chain(snapshots).min()
 }

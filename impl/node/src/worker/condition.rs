@@ -1,4 +1,4 @@
-//! Tells [the rules](katakv_policy::replica) what is wrong with a replica, and keeps to what they let it serve.
+//! Tells [the rules](katakv_policy::replica) what is wrong with a replica, and serves only what they allow.
 
 use super::Worker;
 use crate::error::ServeError;
@@ -39,8 +39,8 @@ impl Worker {
         }
     }
 
-    /// The gate for all `data` that leaves the store. Every request passes it, so a healthy replica gathers
-    /// no facts.
+    /// Whether the replica may hand out `data` from its store. Every request asks, so a healthy replica skips
+    /// gathering the facts for the rules.
     pub(super) fn may_serve(&self, partition: Partition, data: Data) -> bool {
         self.condition(partition) == Condition::HEALTHY || Correct.may_serve(&self.replica(partition), data)
     }

@@ -19,7 +19,7 @@ pub(crate) struct DeferredRequest {
     deadline: Instant,
 }
 
-/// What it waits for.
+/// The progress that a deferred request waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum WaitsFor {
     Applied,
@@ -27,7 +27,7 @@ enum WaitsFor {
 }
 
 impl DeferredRequest {
-    /// `None` if such a request never waits.
+    /// Prepares `body` to wait until `deadline`. `None` if this kind of request never waits.
     pub(crate) fn new(
         partition: Partition,
         body: &RequestBody,
@@ -76,7 +76,7 @@ impl DeferredRequest {
 pub(crate) struct DeferredRequests {
     requests: BTreeMap<RequestId, DeferredRequest>,
     deadlines: BTreeSet<(Instant, RequestId)>,
-    /// By partition, then by what they wait for, and the index.
+    /// The requests' ids, ordered by partition, by what they wait for, and by index.
     waiting: BTreeSet<(Partition, WaitsFor, Index, RequestId)>,
     /// The last epoch that each partition had applied, as of the last call of `take_ready`.
     epochs: [Epoch; PARTITIONS as usize],
@@ -94,19 +94,18 @@ impl DeferredRequests {
         self.requests.insert(id, request);
     }
 
-    /// The next deadline.
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
         self.deadlines.first().map(|(deadline, _)| *deadline)
     }
 
-    /// Takes one whose deadline has passed.
+    /// Removes and returns a request whose deadline has passed.
     pub(crate) fn pop_overdue(&mut self, now: Instant) -> Option<(RequestId, DeferredRequest)> {
         let (_, id) = *self.deadlines.first().filter(|(deadline, _)| *deadline <= now)?;
         Some((id, self.remove(id)))
     }
 
-    /// Takes those that the partition may be able to answer: it has applied `applied`, and `reached` says how
-    /// far each level has got, or `None` if the replica does not lead.
+    /// Removes and returns the requests that the partition may be able to answer. It has applied `applied`,
+    /// and `reached` says how far each level has got, or `None` if the replica does not lead.
     pub(crate) fn take_ready(
         &mut self,
         partition: Partition,
@@ -115,7 +114,7 @@ impl DeferredRequests {
     ) -> Vec<(RequestId, DeferredRequest)> {
         const ALL: Index = Index(u64::MAX);
         let epoch = &mut self.epochs[usize::from(partition.0)];
-        // In another epoch, what they wait for may be lost.
+        // After a change of epoch all requests are ready, because the entries that they wait for may be lost.
         let same = *epoch == applied.epoch;
         *epoch = applied.epoch;
         let to = |what: WaitsFor| match what {

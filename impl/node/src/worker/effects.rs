@@ -50,7 +50,7 @@ impl Worker {
                 }
             }
         }
-        // Keeps the memory.
+        // Keep the vector's allocation for the next iteration.
         self.outputs = outputs;
         self.compaction.appended(&records);
         self.recorder.appended(&records);
@@ -58,13 +58,13 @@ impl Worker {
         for (to, frames) in &frames {
             self.recorder.sent(*to, frames);
         }
-        // Before any peer can react to a message of this iteration.
+        // Record the iteration before any peer can react to one of its messages.
         self.recorder.effects_executed();
         for (&to, frames) in &mut frames {
             for partition in self.silent.iter().filter(|it| self.driver.node(**it).serving()) {
                 frames.retain(|frame| frame.partition != *partition);
             }
-            if !frames.is_empty() && self.health.has_stopped_calling(to) {
+            if !frames.is_empty() && self.health.is_inbound_quiet(to) {
                 frames.retain(|frame| !self.leads_unanswered(frame.partition));
             }
             frames.retain(|frame| self.repeated_acks.must_send(frame.partition, &frame.message, now));

@@ -82,7 +82,7 @@ impl Worker {
                 self.reply(request, reply);
                 Ok(())
             }
-            // The log itself has the reason.
+            // The WAL reports the real cause when it is shut down.
             Event::WalFailed => Err(WalError::Poisoned.into()),
             Event::TransferLeadership { done } => {
                 self.stopping = Some(done);
@@ -92,7 +92,7 @@ impl Worker {
         }
     }
 
-    /// Adds to a replica's status what needs a clock.
+    /// Builds a replica's report: its status, and the facts that need a clock.
     fn report(&mut self, mut status: PartitionStatus) -> Report {
         status.leader_for_ms = self.leaders.since(status.partition).elapsed().as_millis() as u64;
         Report {
@@ -110,7 +110,7 @@ impl Worker {
         frame: PeerFrame,
         connection: &ConnectionHandle,
     ) -> Result<(), ServeError> {
-        if !self.take_up(frame.partition)? {
+        if !self.ensure_replica(frame.partition)? {
             self.discard_snapshot(&frame);
             return Ok(());
         }
@@ -155,7 +155,7 @@ impl Worker {
                 Ok(())
             }
             Err(HandleError::Store(error)) => Err(ServeError::Store(error)),
-            // The connection stays: the next one would let the partition go on.
+            // Keep the connection open, because a new one would let the stopped partition continue.
             Err(HandleError::Violation(Violation::ContradictsCommitted(_))) => {
                 self.health.bootstrap.contradict(from, partition);
                 Ok(())
@@ -167,7 +167,7 @@ impl Worker {
         }
     }
 
-    /// What a replica will not take must not stay on the disk.
+    /// Removes the staged data of a snapshot that the replica will not get, so that it does not stay on disk.
     fn discard_snapshot(&self, frame: &PeerFrame) {
         if let Message::Snapshot { snapshot, .. } = &frame.message
             && let SnapshotData::Stored(generation) = snapshot.state
@@ -182,7 +182,7 @@ impl Worker {
             .partition()
             .is_some_and(|partition| !self.driver.has(partition))
         {
-            // It comes to this node, and nothing of it has arrived.
+            // The partition is moving to this node, and none of its data has arrived yet.
             reply_slot.reply(Refusal::NotCaughtUp {
                 applied: EntryId::ZERO,
             });
@@ -217,7 +217,7 @@ impl Worker {
         Ok(())
     }
 
-    /// The request joins its partition's next batch.
+    /// Adds a request to its partition's next batch, or refuses it.
     fn enqueue_request(
         &mut self,
         partition: Partition,
@@ -280,14 +280,15 @@ impl Worker {
         self.requests.add(pending, body);
     }
 
-    /// Whether the replica has about what its leader has. A sick one lags, and one without a leader may be cut off.
+    /// Whether the replica is roughly up to date. A sick one lags, and one without a leader may be cut off.
     fn is_current(&self, partition: Partition) -> bool {
         let node = self.driver.node(partition);
         let is_in_touch = node.leader().is_some() || self.leaders.had_one_lately(partition);
         is_in_touch && !self.is_late(partition) && !self.health.leaves_work_to(node.peers())
     }
 
-    /// Takes a new snapshot here, because its epoch history is in the log. Its pages are read elsewhere.
+    /// Serves a client's request for a snapshot page. The worker takes a new snapshot, because the epoch
+    /// history is in the log. The sending task reads the pages.
     fn read_snapshot_page(
         &self,
         partition: Partition,

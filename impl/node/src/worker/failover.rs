@@ -1,7 +1,8 @@
 //! Keeps a failover within one election timeout, however long that is.
 //!
-//! The timeout says for how long followers bear with a silent leader. It must not run twice in a row, nor at all if the
-//! leader is known to leave. The protocol makes no assumption about timers or delivery, so safety depends on none of this.
+//! The election timeout is how long followers tolerate a silent leader. It must not run twice in a row, nor
+//! at all if the leader is known to leave. Safety depends on none of this, because the protocol assumes
+//! nothing about timers or delivery.
 //!
 //! | case | without this module | so |
 //! |---|---|---|
@@ -33,12 +34,12 @@ impl Worker {
         !node.members().quorum(answers)
     }
 
-    /// The replica was asked for a pre-vote, and has made the outputs from `first` on. A peer has thus waited a whole
-    /// timeout. If the replica denies the pre-vote, it must soon hear from a leader, or else ask for pre-votes itself.
+    /// Shortens the election timeout unless the outputs from `first` on grant a pre-vote. The asking peer has
+    /// waited a whole timeout, so a replica that denies must soon hear a leader, or ask for pre-votes itself.
     pub(super) fn hurry_unless_granted(&mut self, partition: Partition, first: usize) {
         let grants = |output: &Output| matches!(output, Output::Send { frame, .. } if matches!(frame.message, Message::PreVoted { .. }));
         let node = self.driver.node(partition);
-        // The timeouts of these two bound another wait: for the answers of its peers, and for votes.
+        // In a rollback check or a campaign, the timeout bounds another wait: for answers, or for votes.
         let is_busy = node.checks_rollback() || matches!(node.role(), Role::Candidate { .. });
         if !is_busy && !self.outputs[first..].iter().any(grants) {
             self.timers.hurry(partition, node);

@@ -13,9 +13,9 @@ use tokio::time::Instant;
 
 #[derive(Debug)]
 pub(super) struct HeldAppends {
-    /// Shared with the other workers, and with the transfers of snapshots.
+    /// The rate limits, which the other workers and the snapshot transfers share.
     pub(super) rates: Arc<Rates>,
-    /// By partition and joining replica, in order.
+    /// The held frames, in order, by partition and joining replica.
     frames: BTreeMap<(Partition, NodeId), VecDeque<PeerFrame>>,
 }
 
@@ -58,7 +58,7 @@ impl HeldAppends {
         frames
     }
 
-    /// Sends those whose time has come.
+    /// Sends the held frames that the rate limit now allows.
     pub(super) fn send(&mut self, driver: &Driver, peers: &Peers) {
         let has_ended =
             |partition| driver.has(partition) && driver.node(partition).members().moving.is_none();

@@ -1,5 +1,5 @@
-//! How far replicas are behind: a worker's own ones, and the followers of those that lead. The core's `takeover`
-//! says what follows from that.
+//! Tracks how far replicas lag: a worker's own, and the followers of those that lead. The core's `takeover`
+//! decides what follows from a lag.
 
 use super::Worker;
 use crate::bounds;
@@ -98,7 +98,7 @@ impl Worker {
         self.lags[usize::from(partition.0)].has_caught_up || self.driver.node(partition).serving()
     }
 
-    /// A leader does this with each heartbeat, and before it checks its followers.
+    /// Measures the followers' lags. A leader calls this with each heartbeat, and before it checks them.
     pub(super) fn note_lags_of_followers(&mut self, partition: Partition) {
         let node = self.driver.node(partition);
         if !node.serving() {
@@ -129,7 +129,7 @@ impl Worker {
         heartbeat.saturating_mul(node.config().limits.transfer_heartbeats.saturating_add(1))
     }
 
-    /// What the leader of `partition` holds against the replica at `peer`, the worst first.
+    /// The leader's reasons not to transfer `partition` to the replica at `peer`, the worst first.
     fn blockers_of_replica(
         &self,
         partition: Partition,

@@ -14,7 +14,7 @@ use std::mem;
 use std::sync::Arc;
 use tokio::time::Instant;
 
-/// Who leads the partitions of one worker, as it has reported it last.
+/// The leaders of one worker's partitions, as the worker last reported them.
 pub(super) struct Leaders {
     reported: [ReportedLeader; PARTITIONS as usize],
     local: Arc<LocalLeaders>,
@@ -28,9 +28,9 @@ pub(super) struct Leaders {
 struct ReportedLeader {
     epoch: Epoch,
     leader: Option<NodeId>,
-    /// When that began.
+    /// When `leader` last changed.
     since: Instant,
-    /// Whether it has known any leader since the node started.
+    /// Whether the replica has known any leader since the node started.
     has_had_one: bool,
 }
 
@@ -51,7 +51,7 @@ impl Leaders {
         }
     }
 
-    /// Since when the partition has its leader, or none.
+    /// When the partition's known leader last changed, including to none.
     pub(super) fn since(&self, partition: Partition) -> Instant {
         self.reported[usize::from(partition.0)].since
     }
@@ -111,7 +111,6 @@ impl Leaders {
         self.notify_watchers(driver);
     }
 
-    /// Notifies the watchers if there is news.
     fn notify_watchers(&self, driver: &Driver) {
         let mut watchers = self.watchers.0.lock();
         let mut is_due = self.is_first;
@@ -142,7 +141,7 @@ pub(super) struct Watchers(Mutex<State>);
 #[derive(Default)]
 struct State {
     won: WonElections,
-    /// In the order in which they came, which is also that of their deadlines.
+    /// The watchers in order of arrival, which is also the order of their deadlines.
     waiting: VecDeque<Watcher>,
 }
 

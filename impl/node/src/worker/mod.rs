@@ -85,7 +85,7 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, Sleep};
 
 struct Worker {
-    /// Its number among the node's workers.
+    /// The worker's index among the node's workers.
     index: usize,
     snapshots: SnapshotChannels,
     active_transfers: Arc<ActiveTransfers>,
@@ -129,7 +129,7 @@ impl Worker {
     /// Runs until the node stops or something fails.
     async fn run(mut self) -> Result<(), ServeError> {
         let (index, metrics) = (self.index, Arc::clone(&self.metrics));
-        // Empty between two iterations; it keeps its memory.
+        // The buffer is empty between two iterations, and keeps its allocation.
         let mut events = Vec::new();
         self.follow_bootstrap_state()?;
         loop {
@@ -157,14 +157,13 @@ impl Worker {
         self.submit_batches()?;
         self.execute_effects()?;
 
-        // After the effects, because these restart timers: a heartbeat that was received in this
-        // iteration has to postpone an election, however long it was queued. A request deferred above may
-        // be ready now.
+        // Fire timers after the effects, which restart them: a heartbeat that was received in this iteration
+        // must postpone an election, however long it was queued. A request deferred above may be ready now.
         let has_fired = self.fire_timers()?;
         self.retry_deferred()?;
         self.expire_keys()?;
         self.report_ttl_keys();
-        self.look_after_replicas()?;
+        self.review_replicas()?;
         self.note_marks()?;
         if has_fired {
             self.outrank_wrong_copies()?;
@@ -201,7 +200,7 @@ impl Worker {
         if deadline != self.alarm.deadline() {
             self.alarm.as_mut().reset(deadline);
         }
-        // Connections are read and written first, on this same thread. So there is more to take at once.
+        // Yield, so that this thread serves the connections first and the next batch is larger.
         tokio::task::yield_now().await;
         let received = tokio::select! {
             biased;
@@ -247,7 +246,7 @@ impl Worker {
         Ok(())
     }
 
-    /// The partition's next batch, unless the connections have to deal with many replies first.
+    /// The partition's next batch. `None` also if the connections first have to send many replies.
     fn next_batch(&mut self, partition: Partition) -> Option<Vec<Request>> {
         if !self.backpressure.may_go_on() {
             return None;
@@ -258,8 +257,8 @@ impl Worker {
             .next_batch(partition, linearizable_reads_max, scans_max)
     }
 
-    /// How many linearizable reads the replica takes now. All that wait there are answered in one step, so
-    /// there are few. The others stay in their batch until these are answered.
+    /// How many more linearizable reads the replica accepts now. The limit is low, because all reads that
+    /// wait at the replica are answered in one step. The others stay in their batch until then.
     fn linearizable_reads_max(&self, partition: Partition) -> usize {
         let node = self.driver.node(partition);
         let waiting = match node.role() {
@@ -277,13 +276,13 @@ impl Worker {
         }
     }
 
-    /// Returns whether any timer was due.
+    /// Fires the timers that are due. Returns whether there were any.
     fn fire_timers(&mut self) -> Result<bool, ServeError> {
         let (now, mut has_fired) = (Instant::now(), false);
         while let Some((partition, timer)) = self.timers.pop_due(now) {
             self.fire(partition, timer)?;
             self.note_lags_of_followers(partition);
-            self.bound_pause(partition)?;
+            self.end_overdue_transfer(partition)?;
             has_fired = true;
         }
         self.report_rollback_checks();
@@ -318,7 +317,7 @@ impl Worker {
                 self.scans.opened(partition, outputs);
             }
             Err(HandleError::Violation(_) | HandleError::Limit(_)) => self.recorder.refused(),
-            // It ends the process.
+            // A store error ends the process, so it is not recorded.
             Err(HandleError::Store(_)) => {}
         }
         handled

@@ -1,5 +1,5 @@
-//! Moves at a worker: it takes up partitions that come to this node, gives operators' changes of members to
-//! the leader, and tells the rest of the node what its replicas have committed about their members.
+//! A worker's part in moves. It adds replicas of partitions that move to this node, passes operators'
+//! membership changes to the leader, and publishes the members that its replicas have committed.
 
 use super::Worker;
 use super::held_appends::HeldAppends;
@@ -17,7 +17,7 @@ use katakv_wire::wire::{Error, LayoutChange, UpgradeReply};
 #[derive(Debug)]
 pub(super) struct Moves {
     pub(super) layout: KnownLayout,
-    /// By partition: the last group that it has put into the layout.
+    /// By partition: the index of the last group that the worker has published to the layout.
     published: [Index; PARTITIONS as usize],
     pub(super) held: HeldAppends,
 }
@@ -33,8 +33,8 @@ impl Moves {
 }
 
 impl Worker {
-    /// Whether there is a replica of `partition` here. It makes one if the layout says that the partition comes to this node.
-    pub(super) fn take_up(&mut self, partition: Partition) -> Result<bool, ServeError> {
+    /// Whether this node has a replica of `partition`. Adds one if the layout moves the partition here.
+    pub(super) fn ensure_replica(&mut self, partition: Partition) -> Result<bool, ServeError> {
         if !self.driver.has(partition)
             && self.moves.layout.now().holds(self.driver.id(), partition)
             && self.driver.add(partition, &mut self.outputs)
@@ -47,7 +47,7 @@ impl Worker {
         Ok(self.driver.has(partition))
     }
 
-    /// Whether `peer` has no business with `partition`, which has never moved: its configuration has another placement.
+    /// Whether `peer` is no member of `partition`, which has never moved, and so has another placement.
     pub(super) fn is_misplaced(&self, peer: NodeId, partition: Partition) -> bool {
         let node = self.driver.node(partition);
         !node.members().contains(peer) && node.group().is_none() && {
@@ -56,7 +56,7 @@ impl Worker {
         }
     }
 
-    /// Whether the replica is only what is left of one that was removed from its group.
+    /// Whether the replica is only the empty remnant of one that was removed from its group.
     pub(super) fn has_left(&self, partition: Partition) -> bool {
         self.driver.node(partition).is_empty_learner()
             && !self.moves.layout.now().holds(self.driver.id(), partition)
@@ -107,7 +107,7 @@ impl Worker {
                         return Ok(Err(UpgradeReply::Failed(Error::unanswered(attempts, false))));
                     }
                 }
-                // If only its own log has the mark, it does nothing until it has heard of that, and refuses.
+                // If only the leader's log marks `to` as leaving, wait. Refuse once the layout does too.
                 let is_admitted =
                     notes::marks_of(partition, node.group()).admit(&layout.list().remarks.marks, to);
                 is_left.map(|is_left| (is_left && is_admitted).then_some(MembershipChange::Move { from, to }))
@@ -129,7 +129,7 @@ impl Worker {
         }
     }
 
-    /// Each leader copies into its log which nodes are leaving. The removal of these waits for that.
+    /// Makes each leader note in its log which nodes are leaving. Their removal waits for these notes.
     pub(super) fn note_marks(&mut self) -> Result<(), ServeError> {
         for partition in self.driver.partitions().filter(|partition| *partition != LISTING) {
             let node = self.driver.node(partition);
@@ -160,7 +160,7 @@ impl Worker {
     }
 }
 
-/// Makes `change` by the rules of the core. `has_remarks`: the cluster uses a version whose list has room for them.
+/// Applies `change` to the list of nodes, by the rules of the core.
 fn change_list(list: &mut NodeList<Address>, change: LayoutChange, layout: &Layout) -> Result<(), String> {
     let partitions = Vec::from_iter(Partition::all().map(|partition| layout.noted(partition)));
     match change {

@@ -15,9 +15,9 @@ pub(super) struct RebuildState {
     checking: Vec<(Partition, bool)>,
     /// See [`Startup::start_id`].
     start_id: u64,
-    /// As the node has said last. It changes only once.
+    /// How the node joined its cluster, as the bootstrap state last said. The value changes only once.
     joined: Joined,
-    /// Known together with `joined`.
+    /// The cluster's first epoch, which becomes known together with `joined`.
     first_epoch: Epoch,
     has_said_that_it_is_late: bool,
     incarnations: Incarnations,
@@ -36,7 +36,7 @@ impl RebuildState {
         }
     }
 
-    /// The starts between which the messages to `peer` travel now.
+    /// The incarnations of this node and of `peer` between which messages travel now.
     pub(super) fn starts(&self, peer: NodeId) -> Starts {
         Starts {
             from: Some(self.incarnations.own()),
@@ -46,7 +46,7 @@ impl RebuildState {
 }
 
 impl Worker {
-    /// Whether a replica may get `message`, which may be from or for an earlier start.
+    /// Whether a replica may get `message`, which may be from or for an earlier incarnation of a node.
     pub(super) fn admit(
         &mut self,
         from: NodeId,
@@ -61,14 +61,14 @@ impl Worker {
             return Ok(false);
         }
         if message.is_question() && self.rebuild.incarnations.addressee(from) != envelope.from {
-            // Answers that have not left yet are for the start that asked before.
+            // Send the pending answers first: they are for the incarnation that asked before.
             self.execute_effects()?;
         }
         self.rebuild.incarnations.deliver(from, envelope, message);
         Ok(true)
     }
 
-    /// Gives the replicas what the node has decided. It comes before the messages that the decision has let in.
+    /// Passes the bootstrap's decisions to the replicas. This must precede the messages that they admit.
     pub(super) fn follow_bootstrap_state(&mut self) -> Result<(), ServeError> {
         if self.rebuild.joined == Joined::NotYet {
             self.rebuild.joined = self.health.bootstrap.joined();
@@ -84,7 +84,7 @@ impl Worker {
         Ok(())
     }
 
-    /// Tells the replica of `partition` what the core says it has to know. `is_added`: it has just come to this node.
+    /// Gives the replica of `partition` its startup inputs. `is_added` means that it has just moved here.
     pub(super) fn start_replica(&mut self, partition: Partition, is_added: bool) -> Result<(), ServeError> {
         let replica = self.driver.node(partition);
         let startup = Startup {
@@ -100,7 +100,7 @@ impl Worker {
         inputs.try_for_each(|input| self.handle(partition, Input::Start(input)))
     }
 
-    /// A timer has fired. A replica that must not go on only asks again, if it has a question.
+    /// Handles a due timer. A replica that the bootstrap holds back only repeats its open questions.
     pub(super) fn fire(&mut self, partition: Partition, timer: Timer) -> Result<(), ServeError> {
         let (bootstrap, replica) = (&self.health.bootstrap, self.driver.node(partition));
         let missing: Vec<NodeId> = match () {

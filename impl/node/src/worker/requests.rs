@@ -19,9 +19,9 @@ pub(super) struct Requests {
     batches: Batches,
     deferred: DeferredRequests,
     last: RequestId,
-    /// How many workers there are. No two of them use the same request id: theirs are so far apart.
+    /// The number of workers. A worker's request ids are this far apart, so no two workers use the same id.
     workers: usize,
-    /// The partition whose requests come first: the one after that which has had too many replies.
+    /// The partition that is served first. It follows the one that last used up the budget for replies.
     first: Partition,
 }
 
@@ -41,7 +41,7 @@ pub(super) struct PendingRequest {
 }
 
 impl Requests {
-    /// Those of the worker with this `index`.
+    /// Creates the empty set of requests for the worker with this `index`.
     pub(super) fn new(index: usize, workers: usize) -> Requests {
         Requests {
             pending: BTreeMap::new(),
@@ -96,7 +96,7 @@ impl Requests {
         self.first = Partition(partition.0 + 1);
     }
 
-    /// The partition's next batch, with so many linearizable reads and scans at most. It may be empty.
+    /// The partition's next batch, within the given limits on linearizable reads and scans. It may be empty.
     pub(super) fn next_batch(
         &mut self,
         partition: Partition,
@@ -107,14 +107,14 @@ impl Requests {
         Some(self.refuse_reads_without_room(batch))
     }
 
-    /// Answers the reads for whose replies there is no memory, and returns the other requests. To read the
-    /// value first would take the time of others.
+    /// Refuses the reads whose replies would find no memory, and returns the other requests. Reading their
+    /// values first would only delay other requests.
     fn refuse_reads_without_room(&mut self, mut batch: Vec<Request>) -> Vec<Request> {
         batch.retain(|request| {
             let Some(pending) = self.pending.get(&request.id) else {
                 return true;
             };
-            // A deferred one is in the event log, and has to get the protocol's reply.
+            // A deferred read is in the event log already, so it must get the protocol's reply.
             let is_read =
                 matches!(pending.kind, Kind::Read | Kind::LinearizableRead) && !pending.was_deferred;
             let has_room = !is_read || pending.reply_slot.reply.has_room();
@@ -235,7 +235,7 @@ impl Requests {
         }
         let now = Instant::now();
         while let Some((id, request)) = self.deferred.pop_overdue(now) {
-            // It is not deferred again: the client gets whatever the protocol replies now.
+            // The request is not deferred again: the client gets whatever the protocol replies now.
             if let Some(pending) = self.pending.get_mut(&id) {
                 pending.deferrable = None;
             }
@@ -244,7 +244,7 @@ impl Requests {
         true
     }
 
-    /// When the time of a deferred request is up.
+    /// The earliest deadline of a deferred request.
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         self.deferred.next_deadline()
     }

@@ -8,15 +8,15 @@ use katakv_core::{Index, Log, Partition, Progress};
 use std::collections::BTreeMap;
 use std::mem;
 
-/// For one absence, the checkpoints together write at most so many times the bytes of a snapshot. A snapshot costs more than
-/// its bytes: it is read, sent, written and compacted.
+/// For one absence of a follower, all checkpoints together write at most this multiple of a snapshot's size.
+/// A snapshot costs more than its size, because it is read, sent, written and compacted.
 const SNAPSHOT_COST_FACTOR: u64 = 4;
 
 /// The entries of one log that a follower lacks, and that a compaction is about to drop.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Backlog {
     pub partition: Partition,
-    /// The entry before them.
+    /// The index just before the backlog's first entry.
     pub after: Index,
     pub bytes: u64,
     /// About how large the snapshot is that the follower would get instead.

@@ -1,4 +1,4 @@
-//! Reads the pages of scans. Reading one may take longer than a worker can stop.
+//! Reads the pages of scans off the worker's thread, because a read may block for too long.
 //!
 //! The worker decides whether the session may be answered and at which entry, and takes a view of that state.
 //! The page is read from the view on another thread, and the worker replies. Pages wait for each other, and no
@@ -15,7 +15,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 /// A page to read, of the state after entry `at`.
 #[derive(Debug)]
 pub(super) struct Page {
-    /// The index of the worker that wants it.
+    /// The index of the worker that wants the page.
     worker: usize,
     pub(super) request: RequestId,
     pub(super) at: EntryId,
@@ -47,10 +47,10 @@ impl Scans {
         self.open[usize::from(partition.0)] += outputs.iter().filter(is_scan).count();
     }
 
-    /// Has a page read. It comes back as an event.
+    /// Queues a page to be read. The result comes back to the worker as an event.
     pub(super) fn read(&self, request: RequestId, at: EntryId, view: ScanView) {
         let worker = self.worker;
-        // It fails only while the node ends.
+        // Sending fails only while the node ends.
         let _ = self.pages.send(Page {
             worker,
             request,
@@ -59,7 +59,7 @@ impl Scans {
         });
     }
 
-    /// A page has come back.
+    /// Notes that one of the partition's pages has been read.
     pub(super) fn closed(&mut self, partition: Partition) {
         self.open[usize::from(partition.0)] -= 1;
     }

@@ -11,9 +11,9 @@ pub(super) struct LogSpans([PartitionSpans; PARTITIONS as usize]);
 
 #[derive(Debug, Default)]
 struct PartitionSpans {
-    /// Of the writes that join the next batch.
+    /// The spans of the writes that join the next batch.
     next_batch: Vec<ParentSpan>,
-    /// Of records that are not synced yet: how many syncs are left, and the spans that end then.
+    /// For each unsynced batch: how many records must still be synced, and the spans that end then.
     unsynced: Vec<(u32, Vec<Span>)>,
 }
 
@@ -34,7 +34,7 @@ impl LogSpans {
         mem::take(&mut self.of(partition).next_batch)
     }
 
-    /// So many more records are synced.
+    /// Notes that `records` more records are synced, and ends the spans that have waited for them.
     pub(super) fn synced(&mut self, partition: Partition, records: u32) {
         self.of(partition).unsynced.retain_mut(|(left, _)| {
             *left = left.saturating_sub(records);
@@ -44,7 +44,7 @@ impl LogSpans {
 }
 
 impl Worker {
-    /// The outputs from `first` on are what the partition made of requests with these spans.
+    /// Links the outputs from `first` on to `parents`, the spans of the requests that caused them.
     pub(super) fn begin_log_spans(&mut self, partition: Partition, parents: Vec<ParentSpan>, first: usize) {
         if parents.is_empty() {
             return;

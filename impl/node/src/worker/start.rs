@@ -76,9 +76,9 @@ pub async fn run(
         let inbox = inbox.clone();
         blocking(move || open(config, &inbox, events, context)).await?
     };
-    // A test may not wait for it.
+    // Ignore the error: a test may have dropped the receiver.
     let _ = has_opened.send(opened.lock.writer());
-    // Dropping the set ends these. They use the store, as the workers do.
+    // The helper tasks use the store, as the workers do. Dropping the set ends them.
     let mut helpers = JoinSet::new();
     helpers.spawn(scans::read(opened.scan_pages, inbox.clone()));
     snapshots.serve(
@@ -108,7 +108,7 @@ pub async fn run(
     helpers.shutdown().await;
     // Syncs all appended records. The store has only entries that are in the log.
     let wal = Arc::into_inner(opened.wal).expect("the workers have ended");
-    // If the log did not accept records any more, it had failed before, and this is the reason.
+    // If the WAL had stopped accepting records, it had failed earlier, and the shutdown returns the cause.
     let synced = wal.shutdown().await;
     // Report a lost file first, since it is the likely cause of any other error.
     let closed = match opened.directory.lost_file().await {
@@ -130,8 +130,8 @@ pub async fn run(
     Ok(())
 }
 
-/// Waits until all workers have ended. Calls `stop` when one of them ends, or when a helper panics: without
-/// it, some requests would never be answered. The result is the first error.
+/// Waits until all workers have ended, and returns the first error. Calls `stop` when a worker ends or a
+/// helper panics, because some requests would otherwise never be answered.
 async fn supervise(
     mut workers: JoinSet<Result<(), ServeError>>,
     helpers: &mut JoinSet<()>,
@@ -194,7 +194,7 @@ pub(super) fn open(
             Recorder::default()
         }
     };
-    // The timers that recovery has armed. They are recorded before there are several recorders.
+    // Arm the timers that recovery asked for. Record them before the recorder is split among the workers.
     let now = Instant::now();
     let started = (now, platform::unix_time());
     let mut timers: Vec<Timers> = (0..count).map(|_| Timers::new(config.timing, started)).collect();

@@ -1,5 +1,5 @@
-//! Timers on slow disks and links. The core's `Delays` says how long to wait. That is asked when a timer is due, and not when it
-//! is armed: the sync that shows a disk to be slow may be the very one that an election waits for.
+//! Stretches timers on slow disks and links, as the core's `Delays` says. It is asked when a timer is due,
+//! not when it is armed: the sync that shows a disk to be slow may be the one that an election waits for.
 
 use katakv_core::{Input, Timer};
 use katakv_platform::Mechanism;
@@ -9,7 +9,7 @@ use tokio::time::Instant;
 /// How far the timer of one replica is stretched.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Stretch {
-    /// When its election timer was armed, or it has last counted a heartbeat.
+    /// When the replica's election timer was armed, or when the replica last counted a heartbeat.
     pub(super) since: Instant,
 }
 
@@ -18,7 +18,7 @@ impl Stretch {
         Stretch { since }
     }
 
-    /// What the replica gets for a timer that is due, and has to run for `needed`. `None` if it has to run on.
+    /// The replica's input for a due `timer` that must run for `needed`. `None` if the timer is extended.
     pub(super) fn input(&mut self, timer: Timer, needed: Duration, now: Instant) -> Option<Input> {
         if now >= self.since + needed {
             *self = Stretch::new(now);

@@ -1,4 +1,4 @@
-//! The node's clock, for keys with a TTL: it stamps writes that give one, and lets keys expire.
+//! Handles keys with a TTL: stamps the writes that set a TTL with the time, and lets keys expire.
 //!
 //! The clock is read only for partitions that have a deadline. It shows the time of the cluster, so a wrong clock
 //! on this machine changes nothing.
@@ -15,7 +15,7 @@ use tokio::time::Instant;
 /// How often the clock is checked while a key has a deadline: it may have been set.
 const CLOCK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The TTLs that a request gives begin now, whatever the client's clock says.
+/// Starts the TTLs that a request sets at the current time, whatever the client's clock says.
 pub(super) fn stamp_ttls(body: &mut RequestBody, clock: &Clock) {
     for op in body.ops_mut() {
         op.start_ttl(|| clock.now().latest_ms);
@@ -23,17 +23,17 @@ pub(super) fn stamp_ttls(body: &mut RequestBody, clock: &Clock) {
 }
 
 impl Worker {
-    /// Why the partition cannot take the keys with a TTL that a request adds. Writes that are not committed are not
-    /// counted; there are few. Those that the followers have committed are, although this disk may not have them yet.
+    /// The refusal for a request that adds more keys with a TTL than the partition has room for. The few
+    /// uncommitted writes do not count. Committed ones do, even if this node's disk lacks them yet.
     pub(super) fn refuses_ttl_keys(&self, partition: Partition, body: &RequestBody) -> Option<Refusal> {
         let node = self.driver.node(partition);
         let deadlines = node.store().deadlines();
         let is_new = |op: &&Op| op.since_ms().is_some() && deadlines.get(op.key()).is_none();
-        // A replica that does not lead leaves it to the leader.
+        // Only the leader checks the limit.
         if !body.ops().iter().any(|op| is_new(&op)) || !matches!(node.role(), Role::Leader(_)) {
             return None;
         }
-        // It does not know yet what is committed, and may serve by the time that the batch has its turn.
+        // A new leader does not know yet what is committed, but may serve by the time the batch runs.
         if !node.serving() {
             return Some(Refusal::NotServing);
         }
@@ -107,7 +107,7 @@ impl Worker {
         Some(Instant::now() + left)
     }
 
-    /// The earliest deadline in the partitions that it leads, and the time, in milliseconds since the Unix epoch.
+    /// The earliest deadline in the partitions that this worker leads, and the time now, in Unix ms.
     fn next_expiry(&self) -> Option<(u64, u64)> {
         let replicas = || {
             self.driver

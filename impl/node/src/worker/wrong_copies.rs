@@ -19,7 +19,7 @@ impl Worker {
         }
         for partition in self.driver.partitions() {
             let (leader, known) = (self.driver.node(partition), &self.moves.layout);
-            // One entry at a time.
+            // Propose only one correction at a time.
             if !leader.serving() || leader.group().is_some_and(|group| group.at > leader.commit()) {
                 continue;
             }
@@ -35,7 +35,7 @@ impl Worker {
     }
 }
 
-/// What makes the leader of [`LISTING`] outrank a wrong list, if there is one.
+/// The change with which the leader of [`LISTING`] outranks a wrong copy of the node list, if there is one.
 fn corrected_list(leader: &Replica, known: &KnownLayout) -> Option<MembershipChange> {
     let heard = known.now();
     let own = leader.group().and_then(notes::list_of);
@@ -53,8 +53,8 @@ fn corrected_list(leader: &Replica, known: &KnownLayout) -> Option<MembershipCha
     notes::keep_list(&next).ok()
 }
 
-/// What makes a leader commit its members again, while a copy that has other ones is not older. The version of members is the
-/// index of their entry, so it may take many entries to outrank the copy.
+/// The change with which a leader commits its members again, while a differing copy is not older than they
+/// are. Their version is the index of their entry, so outranking the copy may take many entries.
 fn repeated_members(partition: Partition, leader: &Replica, known: &KnownLayout) -> Option<MembershipChange> {
     let heard = known.now();
     let other = (heard.members(partition) != leader.members()).then(|| heard.changed_at(partition));

@@ -44,7 +44,7 @@ impl SingleWorker {
     async fn successor_for_damage(&mut self) -> Option<NodeId> {
         advance(Duration::from_secs(1)).await;
         self.worker.node_condition = self.worker.health.condition();
-        self.worker.look_after_replicas().unwrap();
+        self.worker.review_replicas().unwrap();
         self.worker.driver.node(P).transfer_target()
     }
 }

@@ -108,7 +108,7 @@ async fn a_partition_is_taken_up_only_when_the_layout_brings_it_and_shown_until_
     })
     .await;
     let (worker, other) = (&mut single.worker, Partition(4));
-    assert!(!worker.take_up(other).unwrap());
+    assert!(!worker.ensure_replica(other).unwrap());
     let (from, to, is_joint) = (NodeId(1), NodeId(0), false);
     for (at, moving) in [(2, Some(katakv_core::Move { from, to, is_joint })), (3, None)] {
         let members = worker.moves.layout.now().members(other).with_move(moving);
@@ -117,7 +117,7 @@ async fn a_partition_is_taken_up_only_when_the_layout_brings_it_and_shown_until_
             .moves
             .layout
             .committed(other, &katakv_core::Group { at, members, note });
-        assert!(worker.take_up(other).unwrap() && !worker.is_misplaced(NodeId(7), other));
+        assert!(worker.ensure_replica(other).unwrap() && !worker.is_misplaced(NodeId(7), other));
         assert!(!worker.driver.node(other).membership().is_voter());
         assert_eq!(worker.has_left(other), moving.is_none());
     }
