@@ -1,4 +1,5 @@
-//! Files of blocks, each with its length and checksum: event logs and backups consist of them.
+//! Reads and writes files of blocks, each with its length and checksum. Event logs and backups use this
+//! format.
 //!
 //! ```text
 //! block := length 4 | crc 4 | bytes        integers are little-endian
@@ -6,7 +7,7 @@
 
 use std::io::{self, Read, Write};
 
-/// The length of a block without its bytes.
+/// The size of a block's header: the length and the checksum.
 pub const HEADER_BYTES: u64 = 8;
 
 /// Why a block cannot be read.
@@ -27,7 +28,7 @@ pub fn write(file: &mut impl Write, bytes: &[u8]) -> io::Result<()> {
     file.write_all(bytes)
 }
 
-/// Reads the next block, of at most `bytes_max` bytes. `None` at the end of the file.
+/// Reads the next block, which may have at most `bytes_max` bytes. Returns `None` at the end of the file.
 pub fn read(file: &mut impl Read, bytes_max: u32) -> Result<Option<Vec<u8>>, BlockError> {
     let mut header = Vec::new();
     file.take(HEADER_BYTES).read_to_end(&mut header)?;
@@ -49,8 +50,9 @@ pub fn read(file: &mut impl Read, bytes_max: u32) -> Result<Option<Vec<u8>>, Blo
     }
 }
 
-/// Whether the `rest` of a file is more than the beginning of one block with this checksum: it begins with all of that
-/// block, or it ends with another one. Then the length before it is wrong, and the file was not cut off there.
+/// Whether the `rest` of a file contains a complete block: it begins with bytes whose checksum is `crc`, or
+/// it ends with another valid block. If so, the length field before `rest` is damaged, and the file was not
+/// truncated.
 fn has_a_whole_block(rest: &[u8], crc: u32) -> bool {
     let mut of_beginnings = rest.chunks(1).scan(0, |so_far, byte| {
         *so_far = crc32c::crc32c_append(*so_far, byte);

@@ -2,7 +2,7 @@
 //! without a lock, one at a time. A compaction or a purge may delete one at any moment.
 
 pub use crate::disk::lsm::corrections::Correction;
-use crate::disk::lsm::error::is_of_content;
+use crate::disk::lsm::error::is_caused_by_content;
 pub use crate::disk::lsm::error::is_transient;
 use crate::disk::{Mismatch, TableFile, disk};
 use crate::wal::{self, Identity, WalError};
@@ -10,7 +10,8 @@ use serde::{Deserialize, Serialize};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
-/// Names an immutable file within its data directory. Of two files of one kind, the newer one is greater.
+/// Identifies an immutable file within its data directory. Among files of one kind, a newer file has a
+/// greater id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum FileId {
     Table(u64),
@@ -47,7 +48,7 @@ pub fn read_table(dir: &Path, id: u64) -> io::Result<()> {
     let tables = disk().tables(&dir.join("store")).map_err(io::Error::other)?;
     let table = tables.iter().find(|table| table.id == id);
     match table.map(|table| disk().verify_table(table)) {
-        Some(Err(error)) if is_of_content(&error) => Err(ErrorKind::InvalidData.into()),
+        Some(Err(error)) if is_caused_by_content(&error) => Err(ErrorKind::InvalidData.into()),
         Some(Err(error)) => Err(error),
         _ => Ok(()),
     }

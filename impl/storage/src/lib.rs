@@ -1,4 +1,4 @@
-//! What a node keeps on its disk. Nothing here knows a socket.
+//! The data that a node keeps on its disk. This crate has no networking code.
 //!
 //! - [`wal`]: the write-ahead log, which makes records durable
 //! - [`store`]: the keys and values of each partition

@@ -3,13 +3,14 @@
 use std::cmp::Ordering;
 use std::iter;
 
-/// The rows of both, in the order of their keys. If both have a key, that of `newer` counts. An error is passed on as
-/// soon as it is read.
+/// Merges the rows of `newer` and `older` in key order. If both have a key, the row of `newer` wins. An error
+/// is passed on as soon as it is read.
 pub fn merge<K: Ord, V, E>(
     newer: impl Iterator<Item = Result<(K, V), E>>,
     older: impl Iterator<Item = Result<(K, V), E>>,
 ) -> impl Iterator<Item = Result<(K, V), E>> {
-    let (mut newer, mut older) = (newer.fuse().peekable(), older.fuse().peekable());
+    let mut newer = newer.fuse().peekable();
+    let mut older = older.fuse().peekable();
     iter::from_fn(move || {
         let key = match newer.peek() {
             None => return older.next(),

@@ -1,4 +1,5 @@
-//! How long the writes of a log or a store take. Another thread can see that one does not return.
+//! Measures how long the writes of a log or a store take. Another thread can see from this that a write
+//! hangs.
 
 use katakv_policy::health::WriteTimes;
 use parking_lot::Mutex;
@@ -6,7 +7,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Of how many writes the typical time is, and for how long one counts.
+/// The typical write time is computed from this many recent writes. Each of them counts for [`RECENT_FOR`].
 const RECENT: usize = 8;
 const RECENT_FOR: Duration = Duration::from_secs(30);
 /// For how long the longest write is remembered.
@@ -20,32 +21,32 @@ type Lap = (Instant, Duration);
 
 #[derive(Debug, Default)]
 struct State {
-    /// When the present write began.
+    /// When the current write began.
     began: Option<Instant>,
     recent: VecDeque<Lap>,
-    /// Each one that is longer than all later ones.
+    /// The candidates for the longest recent write: each write that took longer than all later ones.
     longest: VecDeque<Lap>,
 }
 
 impl Stopwatch {
-    /// A write begins, unless one has begun already.
+    /// Starts timing a write, unless one is being timed already.
     pub(crate) fn start(&self) {
         self.0.lock().began.get_or_insert_with(Instant::now);
     }
 
-    /// A write begins that hangs.
+    /// Simulates a write that hangs.
     #[cfg(feature = "test-support")]
     pub fn hang(&self) {
         self.start();
     }
 
-    /// That write ends after all.
+    /// Ends the write that [`Stopwatch::hang`] has begun.
     #[cfg(feature = "test-support")]
     pub fn end_hang(&self) {
         self.stop();
     }
 
-    /// It has ended. Returns how long it took.
+    /// Stops timing the current write, and returns how long it took.
     pub(crate) fn stop(&self) -> Duration {
         let (state, now) = (&mut *self.0.lock(), Instant::now());
         let took = state.began.take().map_or(Duration::ZERO, |began| now - began);
@@ -59,7 +60,8 @@ impl Stopwatch {
         took
     }
 
-    /// How long the last write took, or the present one if that has taken longer already.
+    /// Returns how long the last write took, or how long the current write has been running if that is
+    /// longer.
     pub fn latest(&self) -> Duration {
         let state = self.0.lock();
         let last = state.recent.back().map(|(_, took)| *took);
@@ -82,7 +84,8 @@ impl Stopwatch {
             longest_us: within(&state.longest, LONGEST_FOR)
                 .into_iter()
                 .fold(waiting_us, u64::max),
-            // One lucky write does not hide a slow disk, and two unlucky ones do not make one.
+            // Ignore outliers: one fast write must not hide a slow disk, and two slow writes must not make a
+            // disk look slow.
             typical_us: (recent.len() == RECENT).then(|| (recent[1], recent[RECENT - 3])),
         }
     }

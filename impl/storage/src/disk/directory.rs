@@ -1,4 +1,4 @@
-//! Directories whose names survive a crash.
+//! Creates, replaces and removes files and directories. New names are synced, so that they survive a crash.
 
 use super::{Mode, disk};
 use std::ffi::OsString;
@@ -6,7 +6,8 @@ use std::io::{self, Write};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-/// Creates a directory and its missing parents, and makes their names durable. Other users cannot look into it.
+/// Creates a directory and its missing parents, and makes their names durable. Only the current user can
+/// access the new directories.
 pub fn create(dir: &Path) -> io::Result<()> {
     let parent = parent(dir);
     if !exists(parent) {
@@ -14,7 +15,8 @@ pub fn create(dir: &Path) -> io::Result<()> {
     }
     match disk().create_private_directory(dir) {
         Err(error) if error.kind() != io::ErrorKind::AlreadyExists => Err(error),
-        // Also if it existed: the process that created it may have died before it synced the parent.
+        // Sync even if the directory existed: the process that created it may have died before it synced the
+        // parent.
         _ => disk().sync(parent),
     }
 }
@@ -24,7 +26,7 @@ pub fn sync_name(path: &Path) -> io::Result<()> {
     disk().sync(parent(path))
 }
 
-/// Gives a file new content, durably. After a crash it has the old content or the new one.
+/// Replaces the content of a file, durably. After a crash, the file has either the old content or the new.
 pub fn replace_file(file: &Path, content: &[u8]) -> io::Result<()> {
     let unfinished = with_suffix(file, ".unfinished");
     let mut new = disk().open(&unfinished, Mode::Create)?;
@@ -56,7 +58,8 @@ pub fn remove(dir: &Path) -> io::Result<()> {
     }
 }
 
-/// Where a directory is that will be replaced: without links, and without the slash that a shell adds.
+/// Returns the real path of a directory that will be replaced: without symbolic links, and without the
+/// trailing slash that a shell adds.
 pub fn resolved(dir: &Path) -> PathBuf {
     std::fs::canonicalize(dir).unwrap_or_else(|_| dir.components().collect())
 }
@@ -69,7 +72,8 @@ pub fn is_elsewhere(path: &Path) -> bool {
     own.is_symlink() || (own.is_dir() && own.dev() != parent.dev()) || is_mount_root(path)
 }
 
-/// A bind mount may have the same device as its parent.
+/// Whether `path` is the root of a mount. Comparing devices is not enough, because a bind mount may have the
+/// same device as its parent.
 #[cfg(target_os = "linux")]
 fn is_mount_root(path: &Path) -> bool {
     use rustix::fs::{AtFlags, CWD, StatxAttributes, StatxFlags, statx};
@@ -82,7 +86,7 @@ fn is_mount_root(_: &Path) -> bool {
     false
 }
 
-/// The path with `suffix` after its last name.
+/// Returns `path` with `suffix` appended to its last component.
 pub fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     let mut name = OsString::from(path);
     name.push(suffix);

@@ -1,14 +1,14 @@
 //! Files, and the tables of the storage engine.
 //!
-//! Each thread has a [`Disk`]. It is that of the operating system, unless the thread was given another one with
-//! [`enter`], as in a simulation.
+//! Each thread has a [`Disk`]. That is the operating system's file system, unless [`enter`] has given the
+//! thread another one, as in a simulation.
 //!
 //! - `os`: the files of the operating system; `lsm`: the tables there
 //! - `tree`: what the store needs of any tables
 //! - `directory`: directories whose names survive a crash
 //! - `small_file`: text files with a checksum
 //! - `uncached`: reads that bypass the page cache
-//! - `owner`: whose file it is, when a permission is lacking
+//! - `owner`: names a file's owner when a permission is denied
 
 pub mod directory;
 pub(crate) mod lsm;
@@ -30,7 +30,7 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 use tree::Tree;
 
-/// A file system. Functions without a comment are those of [`std::fs`].
+/// A file system. Methods without a comment behave like the functions of [`std::fs`].
 pub trait Disk: Sync {
     fn open(&self, path: &Path, mode: Mode) -> io::Result<Box<dyn File>>;
     fn read(&self, path: &Path) -> io::Result<Vec<u8>>;
@@ -45,19 +45,19 @@ pub trait Disk: Sync {
     /// The paths of everything in a directory.
     fn list(&self, dir: &Path) -> io::Result<Vec<PathBuf>>;
 
-    /// Creates a directory for the present user alone.
+    /// Creates a directory that only the current user can access.
     fn create_private_directory(&self, path: &Path) -> io::Result<()>;
 
-    /// Makes the names in a directory durable, or what a file holds.
+    /// Makes the names in a directory durable, or the content of a file.
     fn sync(&self, path: &Path) -> io::Result<()>;
 
-    /// Locks a directory. `None` if another process has locked it.
+    /// Locks a directory. Returns `None` if another process has locked it.
     fn lock(&self, dir: &Path) -> io::Result<Option<Lock>>;
 
     /// How many bytes are free on the file system of `path`, or of its nearest parent that exists.
     fn free_bytes(&self, path: &Path) -> io::Result<u64>;
 
-    /// How much of a file of so many bytes is written when it is created.
+    /// Returns how many bytes are really written when a file of size `bytes` is preallocated.
     fn preallocated(&self, bytes: u64) -> u64;
 
     /// Opens the tables in `dir`, or creates them.
@@ -99,23 +99,23 @@ pub enum Depth {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
     Read,
-    /// It must exist, and keeps its content.
+    /// Opens an existing file for writing, and keeps its content.
     Write,
-    /// It is empty then, whether it existed or not.
+    /// Creates the file, or empties it if it exists.
     Create,
-    /// It must not exist.
+    /// Creates the file, and fails if it exists.
     CreateNew,
 }
 
-/// An open file. Functions without a comment are those of [`std::fs::File`].
+/// An open file. Methods without a comment behave like those of [`std::fs::File`].
 pub trait File: Read + Write + Debug + Send + Sync {
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
     fn sync_all(&self) -> io::Result<()>;
     fn sync_data(&self) -> io::Result<()>;
     fn metadata(&self) -> io::Result<Metadata>;
 
-    /// Makes reads and writes bypass the page cache, if the file system takes blocks of so many bytes that way. Returns
-    /// whether it does.
+    /// Makes reads and writes bypass the page cache, if the file system supports direct I/O in blocks of
+    /// `block_bytes`. Returns whether the cache is now bypassed.
     fn bypass_page_cache(&self, block_bytes: u64) -> bool;
 }
 
@@ -128,9 +128,10 @@ pub struct Metadata {
     pub device: u64,
     /// How many hard links the file has.
     pub links: u64,
-    /// Of an open file: a number of its file system that stays when the device gets another one, if there is any.
+    /// The id of the file system, which stays the same when the device number changes. It is set only for an
+    /// open file, and only if the file system has such an id.
     pub file_system: Option<u64>,
-    /// If the file system says it.
+    /// The time of creation, if the file system reports it.
     pub created: Option<SystemTime>,
 }
 
@@ -153,7 +154,7 @@ pub fn disk() -> &'static dyn Disk {
     CURRENT.get()
 }
 
-/// Does `work` with another disk.
+/// Runs `work` with `disk` as this thread's disk.
 pub fn enter<T>(disk: &'static dyn Disk, work: impl FnOnce() -> T) -> T {
     katakv_platform::with_replaced(&CURRENT, disk, work)
 }

@@ -5,11 +5,12 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
-/// What to do about it.
+/// The advice that is added to a "permission denied" error.
 pub(crate) const ADVICE: &str =
     "Give the whole data directory to the user that runs the node, with `chown -R`";
 
-/// `error`, which has happened at or below `path`. If a permission is lacking, it also names a file that is not this user's.
+/// Adds the likely cause to a "permission denied" `error` at or below `path`: a file that this user does not
+/// own or cannot access. Other errors are returned unchanged.
 pub(crate) fn explained(error: io::Error, path: &Path) -> io::Error {
     explained_for(rustix::process::geteuid().as_raw(), error, path)
 }
@@ -30,7 +31,8 @@ fn explained_for(user: u32, error: io::Error, path: &Path) -> io::Error {
 /// Describes the first file or directory, at or below `path`, that `user` does not own or cannot read and write.
 fn first_inaccessible(user: u32, path: &Path) -> Option<String> {
     let metadata = fs::symlink_metadata(path).ok()?;
-    let (owner, mode) = (metadata.uid(), metadata.mode() & 0o777);
+    let owner = metadata.uid();
+    let mode = metadata.mode() & 0o777;
     if owner != user || mode & 0o600 != 0o600 {
         return Some(format!(
             "{} belongs to user {owner} with mode {mode:03o}",

@@ -12,7 +12,7 @@ pub struct Sample(pub(super) BTreeMap<u64, TableSample>);
 
 #[derive(Debug)]
 pub(super) struct TableSample {
-    /// One row was drawn for each so many bytes.
+    /// One row was drawn for every `stride` bytes of the table.
     pub stride: u64,
     pub rows: Vec<SampledRow>,
     /// Whether the table has yet to be compared with the older and the newer ones.
@@ -24,7 +24,7 @@ pub(crate) struct SampledRow {
     pub key: Slice,
     /// How many bytes on the disk the row stands for.
     pub bytes: u64,
-    /// The same before compression.
+    /// How many bytes the row stands for before compression.
     pub uncompressed_bytes: u64,
     pub state: RowState,
 }

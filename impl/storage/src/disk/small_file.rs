@@ -10,11 +10,12 @@ use std::path::Path;
 const MARKS: [&str; 2] = ["checksum", "CRC-32C"];
 
 fn checksum_line(text: &str) -> String {
-    let ([word, kind], sum) = (MARKS, crc32c::crc32c(text.as_bytes()));
+    let [word, kind] = MARKS;
+    let sum = crc32c::crc32c(text.as_bytes());
     format!("# {word} of the following lines, {kind}: {sum:08x}\n")
 }
 
-/// The content of a file with `text`.
+/// Returns the content of a file that holds `text`: the checksum line, and then `text`.
 pub fn with_checksum(text: &str) -> String {
     checksum_line(text) + text
 }
@@ -24,7 +25,7 @@ pub fn write(file: &Path, text: &str) -> io::Result<()> {
     directory::replace_file(file, with_checksum(text).as_bytes())
 }
 
-/// The text that was written to the file.
+/// Reads the file, and returns its text without the checksum line.
 ///
 /// # Errors
 /// The kind is `InvalidData` if the file is damaged.

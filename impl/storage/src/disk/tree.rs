@@ -1,4 +1,4 @@
-//! What the store needs of its tables: sorted rows, and writes that are atomic and durable.
+//! The interface between the store and its tables: sorted rows, and writes that are atomic and durable.
 //!
 //! An error of the kind `InvalidData` means that a file is damaged. `Unsupported` means another format.
 
@@ -14,7 +14,7 @@ pub use lsm_tree::Slice;
 /// A key with its new row. `None` removes the key.
 pub type Write = io::Result<(Slice, Option<Slice>)>;
 
-/// Keys with their rows, in order. Each is read when the iterator gets there.
+/// An iterator over keys and their rows, in key order. Rows are read lazily.
 pub type Rows = Box<dyn Iterator<Item = io::Result<(Slice, Slice)>>>;
 
 /// The payload of an error that a read of one table has met. The tree itself still works.
@@ -35,7 +35,7 @@ pub(crate) struct UnreadableTable {
 
 /// An open tree. Any number of threads may read and write, but no two may write the same key at the same time.
 pub trait Tree: Send + Sync {
-    /// The rows as they are now. This never waits for the disk.
+    /// Returns the current version of the rows. This never waits for the disk.
     fn version(&self) -> Arc<dyn Version>;
 
     /// Writes rows, which come in the order of their keys. If one of them is an error, nothing changes.
@@ -44,7 +44,7 @@ pub trait Tree: Send + Sync {
     /// Merges some tables, if a level has too many. Returns whether there may be more to merge.
     fn compact(&self) -> io::Result<bool>;
 
-    /// Merges all tables. Then they have nothing that was removed or overwritten.
+    /// Merges all tables, and drops every removed or overwritten row.
     fn compact_all(&self) -> io::Result<()>;
 
     /// Removes the files that a crash has left. Opening a tree keeps them; the first write calls this method.
@@ -55,22 +55,23 @@ pub trait Tree: Send + Sync {
     /// Removes the files of merged tables that nobody reads any more. Returns whether to call it again later.
     fn remove_unused_files(&self) -> bool;
 
-    /// Gives the table `id` a new descriptor. If its file cannot be opened, it keeps the old one.
+    /// Opens a new file descriptor for the table `id`. If the file cannot be opened, the table keeps the old
+    /// descriptor.
     fn reopen_table(&self, _id: u64) {}
 }
 
-/// The rows of one moment.
+/// The rows of a tree at one moment.
 pub trait Version: Send + Sync {
     fn get(&self, key: &[u8]) -> io::Result<Option<Slice>>;
 
-    /// The keys from `from` on and before `end`.
+    /// Returns the rows whose keys lie between `from` and `end`, excluding `end`.
     fn range(&self, from: Bound<Vec<u8>>, end: Vec<u8>) -> Rows;
 
     /// The first key from `from` on that a table has, even if it is removed. Unlike [`Version::range`], this does not
     /// read its way through millions of removed keys.
     fn first_key_in_tables(&self, from: &[u8]) -> io::Result<Option<Slice>>;
 
-    /// Fails if a table that reaches into these `keys` may hold outdated rows. This may read whole tables.
+    /// Fails if a table that overlaps these `keys` may hold outdated rows. This may read whole tables.
     fn verify(&self, _keys: Range<Slice>) -> io::Result<()> {
         Ok(())
     }
@@ -78,7 +79,8 @@ pub trait Version: Send + Sync {
     /// How many sorted runs there are. A read may have to look into one table of each.
     fn runs(&self) -> usize;
 
-    /// Brings a sample of an earlier version up to date. Returns whether there are new tables; if not, it reads nothing.
+    /// Updates the `sample` of an earlier version. Returns whether there are new tables. If there are none,
+    /// nothing is read.
     fn update_sample(&self, sample: &mut Sample) -> io::Result<bool>;
 
     /// Walks through the long stretches of removed keys in new tables, so that later reads can jump over them.
@@ -86,9 +88,9 @@ pub trait Version: Send + Sync {
         Ok(())
     }
 
-    /// Whether a table has the mark of a removed key.
+    /// Whether any table has a tombstone.
     fn has_removed_rows(&self) -> bool;
 
-    /// What the tables take on the disk.
+    /// The size of the tables on the disk.
     fn bytes(&self) -> u64;
 }

@@ -10,30 +10,31 @@ use std::mem;
 use std::ops::Bound;
 use std::sync::Arc;
 
-/// What a change counts beside its key and value.
+/// The memory that is counted for each change, in addition to its key and value.
 pub(super) const CHANGE_OVERHEAD_BYTES: usize = 128;
 
-/// How many changed values wait to be sorted in, unless a read needs them earlier. One by one, each would wait for the
-/// memory on its way down the map. Together they find it in the processor's cache.
+/// How many changed values are buffered before they are inserted into the sorted map, unless a read needs
+/// them earlier. Single inserts would each miss the processor's cache on their way down the map. A batch
+/// finds the map in that cache.
 const UNSORTED_MAX: usize = 1024;
 
 /// Changed rows of one kind, by key; `None` if the row was removed. Short keys are stored inline, so a search reads
 /// little memory.
 type Rows<T> = BTreeMap<Slice, Option<T>>;
 
-/// Rows as the engine has them, in order.
+/// Rows in the engine's encoding, in key order.
 type Encoded<'a> = Box<dyn Iterator<Item = (Slice, Option<Slice>)> + 'a>;
 
 /// The changes of one partition that are not in the engine. A snapshot shares them until the next change.
 #[derive(Clone, Debug, Default)]
 pub(super) struct PartitionChanges {
     pub(super) waiting: Arc<Changes>,
-    /// What the flusher is moving.
+    /// The changes that the flusher is moving into the engine.
     pub(super) flushing: Arc<Changes>,
 }
 
 impl PartitionChanges {
-    /// None yet, of a partition at `position`.
+    /// Creates an empty set of changes for a partition at `position`.
     pub(super) fn at(position: Position) -> PartitionChanges {
         PartitionChanges {
             waiting: Arc::new(Changes::at(position)),
@@ -41,14 +42,14 @@ impl PartitionChanges {
         }
     }
 
-    /// What the flusher is moving, unless a snapshot has replaced that generation.
+    /// Returns the changes that are being flushed, unless a snapshot has replaced their generation.
     pub(super) fn older(&self) -> Option<&Changes> {
         (self.flushing.position.generation == self.waiting.position.generation).then_some(&self.flushing)
     }
 
     /// Makes the latest changes visible to reads.
     pub(super) fn sort(&mut self) {
-        // Otherwise they may be shared, and would be copied for nothing.
+        // Check first, because `make_mut` would copy shared changes even if there is nothing to sort.
         if !self.waiting.unsorted.is_empty() {
             Arc::make_mut(&mut self.waiting).sort();
         }
@@ -75,20 +76,22 @@ impl PartitionChanges {
 pub(super) struct Changes {
     pub(super) position: Position,
     pub(super) values: Rows<Versioned>,
-    /// Newer than `values`, the oldest first.
+    /// Changed values that are newer than those in `values`, oldest first.
     unsorted: Vec<(Slice, Option<Versioned>)>,
     /// The client table before the first of `client_updates`.
     clients: ClientTable,
-    /// With the entries that made them. Only a flush or a snapshot needs the resulting records.
+    /// The updates of the client table, each with the entry that made it. Only a flush or a snapshot needs
+    /// the resulting records.
     client_updates: Vec<(EntryId, ClientUpdate)>,
-    /// In milliseconds since the Unix epoch.
+    /// The changed deadlines of keys, in milliseconds since the Unix epoch.
     deadlines: Rows<u64>,
-    /// The same. Its only key is empty.
+    /// The partition's clock if it has changed, in milliseconds since the Unix epoch. The only key is the
+    /// empty one.
     clock: Rows<u64>,
     /// Rolled-back entries.
     pub(super) quarantined: BTreeMap<EntryId, Payload>,
-    /// About how much memory all of this takes. 0 if nothing was applied. A key that changes again counts again: that
-    /// is simple, and too much rather than too little.
+    /// An estimate of the memory that these changes take, or 0 if nothing was applied. A key that changes
+    /// again is counted again, which is simple and errs on the high side.
     pub(super) bytes: usize,
 }
 
@@ -100,7 +103,7 @@ impl Changes {
         }
     }
 
-    /// The entry `version` has changed a key's value.
+    /// Records that the entry `version` has changed a key's value.
     pub(super) fn set_value(&mut self, version: EntryId, Change { key, value, .. }: &Change) {
         self.bytes += CHANGE_OVERHEAD_BYTES + key.len() + value.as_ref().map_or(0, |value| value.len());
         let value = value.clone().map(|value| Versioned { value, version });
@@ -123,9 +126,10 @@ impl Changes {
         self.clock.insert(Slice::default(), Some(clock_ms));
     }
 
-    /// The entry `id` is about to make `update` in `table`.
+    /// Records that the entry `id` makes `update`. `table` is the client table before that update.
     pub(super) fn update_clients(&mut self, id: EntryId, update: ClientUpdate, table: &ClientTable) {
-        // The copy does not count: the table has its own bound, and a large one would cause a flush for each write.
+        // The copy is not counted in `bytes`: the table has its own bound, and a large table would cause a
+        // flush for each write.
         if self.client_updates.is_empty() {
             self.clients.clone_from(table);
         }
@@ -134,7 +138,8 @@ impl Changes {
     }
 
     fn changed_clients(&self) -> Rows<ClientRecord> {
-        let (mut table, mut changed) = (self.clients.clone(), BTreeSet::new());
+        let mut table = self.clients.clone();
+        let mut changed = BTreeSet::new();
         for (id, update) in &self.client_updates {
             table.apply(*id, update);
             changed.extend(update.clients(*id));

@@ -1,4 +1,4 @@
-//! The failed reads that a store has met and survived.
+//! Records the failed reads that a store has survived.
 //!
 //! Work whose read fails gives up, and leaves a note here. The node reports the notes as it reports the findings of its scrub.
 //! An entry cannot be skipped, so a failed read that an entry depends on [halts](katakv_core::Store::has_halted) its partition.
@@ -18,19 +18,19 @@ use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::sync::Notify;
 
-/// For how many calls of [`Damage::reread`] a table is still reported after it was read again. So a disk that fails
-/// every now and then does not look healthy in between.
+/// For how many calls of [`Damage::reread`] a table is still reported after it has become readable again.
+/// This keeps a disk that fails now and then from looking healthy in between.
 const PROBATION: u32 = 5;
 
 /// The faults that reads of the store have met, by partition.
 #[derive(Debug, Default)]
 pub struct Damage {
     notes: Mutex<Notes>,
-    /// For each partition, whether a read of it has failed. Every request asks that, so it takes no lock.
+    /// For each partition, whether a read has failed. Every request checks this flag, so it needs no lock.
     failed_reads: [AtomicBool; PARTITIONS as usize],
     /// Notified when a table has become unreadable.
     pub needs_reread: Notify,
-    /// Notified when such a table was read again.
+    /// Notified when an unreadable table has become readable again.
     pub(super) has_reread: Notify,
     /// Notified when a table was found stale.
     pub has_stale_table: Notify,
@@ -38,11 +38,14 @@ pub struct Damage {
 
 #[derive(Debug, Default)]
 struct Notes {
-    /// `None` stands for damage that names no table, such as a row that cannot be decoded.
+    /// The ids of the damaged tables. `None` stands for damage that names no table, such as a row that cannot
+    /// be decoded.
     damaged: BTreeSet<Option<u64>>,
-    /// With what is left of each table's [`PROBATION`], once it was read again.
+    /// The unreadable tables, by id. Once a table is readable again, its value is the rest of its
+    /// [`PROBATION`].
     unreadable: BTreeMap<u64, Option<u32>>,
-    /// With the unreadable table that each partition waits for, unless it has met damage.
+    /// The halted partitions, each with the unreadable table that it waits for, or `None` if it has met
+    /// damage.
     halted: BTreeMap<Partition, Option<u64>>,
     stale: BTreeSet<u64>,
     has_met_invalid_block: bool,
@@ -51,13 +54,14 @@ struct Notes {
 }
 
 impl Damage {
-    /// From now on, a failed read that an entry depends on halts only its partition, and is no failure of the whole store.
-    /// The caller has to take the leadership from a halted replica.
+    /// From now on, a failed read that an entry depends on halts only its partition, and does not fail the
+    /// whole store. The caller must take the leadership away from a halted replica.
     pub fn allow_halts(&self) {
         self.notes.lock().allows_halts = true;
     }
 
-    /// Notes why `partition` cannot apply an entry. Gives `error` back if the partition may not halt for it.
+    /// Notes that `partition` halts because `error` keeps it from applying an entry. Returns `error` instead
+    /// if halts are not allowed, or if `error` is not that of a failed read.
     pub(super) fn note_halt(&self, partition: Partition, error: StoreError) -> Result<(), StoreError> {
         let is_of_read = error.needs_rebuild() || error.unreadable_table().is_some();
         if !(self.notes.lock().allows_halts && is_of_read) {
@@ -69,7 +73,7 @@ impl Damage {
         Ok(())
     }
 
-    /// Whether `partition` has halted at an unreadable table, which was read again since.
+    /// Whether `partition` has halted at an unreadable table that has since become readable again.
     pub(super) fn may_resume(&self, partition: Partition) -> bool {
         let notes = self.notes.lock();
         let awaited = notes.halted.get(&partition).copied().flatten();
@@ -112,8 +116,9 @@ impl Damage {
         }
     }
 
-    /// Tries each unreadable table with `read`, which reads it whole, and fails with `InvalidData` if it is damaged.
-    /// A disk may take many seconds to give up on a sector, so no partition worker may call this.
+    /// Tries to read each unreadable table again. `read` must read the whole table, and fail with
+    /// `InvalidData` if it is damaged. A disk may take many seconds to give up on a sector, so no partition
+    /// worker may call this.
     pub fn reread(&self, read: impl Fn(u64) -> io::Result<()>) {
         let mut failing = Vec::new();
         self.notes.lock().unreadable.retain(|table, probation| {
@@ -146,7 +151,7 @@ impl Damage {
         self.notes.lock().damaged.clone()
     }
 
-    /// Whether any read has met damage, even if the scrub has taken that over since.
+    /// Whether any read has met damage, even if the scrub has since taken over tracking that damage.
     pub fn has_met_invalid_block(&self) -> bool {
         self.notes.lock().has_met_invalid_block
     }
@@ -156,7 +161,7 @@ impl Damage {
         self.notes.lock().stale.iter().copied().collect()
     }
 
-    /// From now on, snapshots verify no tables.
+    /// Turns off the check for stale tables: from now on, snapshots verify no tables.
     pub fn accept_stale_tables(&self) {
         self.notes.lock().accepts_stale = true;
     }
@@ -175,7 +180,7 @@ impl Damage {
         self.notes.lock().halted.keys().copied().collect()
     }
 
-    /// The caller keeps track of this damaged table from now on.
+    /// Stops reporting a damaged `table`. The caller keeps track of it from now on.
     pub fn forget(&self, table: u64) {
         self.notes.lock().damaged.remove(&Some(table));
     }

@@ -26,9 +26,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::{io, iter};
 use tokio::sync::Notify;
 
-/// With so many sorted runs, a flush first waits for a compaction. Each run makes reads slower.
+/// The number of sorted runs at which a flush first waits for a compaction. Each run makes reads slower.
 pub(super) const RUNS_MAX: usize = 24;
-/// The same while all tables are merged, which takes much longer.
+/// Replaces [`RUNS_MAX`] while all tables are being merged, which takes much longer than a usual compaction.
 const RUNS_MAX_WHILE_RECLAIMING: usize = 128;
 
 /// Where a partition is: the last entry that it has applied, and the generation of its data.
@@ -43,7 +43,7 @@ pub(super) struct Engine {
     dir: PathBuf,
     pub(super) tree: Box<dyn Tree>,
     pub(super) damage: Arc<Damage>,
-    /// There may be tables to merge.
+    /// Notified when there may be tables to merge.
     pub(super) compaction_due: Notify,
     is_reclaiming: AtomicBool,
 }
@@ -66,9 +66,10 @@ impl Engine {
         Ok(engine)
     }
 
-    /// A new store gets the identity. Any other store must have it.
+    /// Checks that the store has the `expected` identity, or writes that identity if the store is new.
     fn check_identity(&self, expected: Identity, may_be_new: bool) -> Result<(), StoreError> {
-        let (dir, version) = (self.dir.clone(), self.tree.version());
+        let dir = self.dir.clone();
+        let version = self.tree.version();
         let Some(found) = version.get(&IDENTITY).map_err(self.failed("read"))? else {
             if !may_be_new || version.runs() > 0 {
                 return Err(StoreError::NoIdentity { dir });
@@ -102,7 +103,7 @@ impl Engine {
         }
     }
 
-    /// What `decode` makes of the row with the value of `key`.
+    /// Reads the row with the value of `key`, and decodes it with `decode`.
     pub(super) fn get<T>(
         &self,
         partition: Partition,
@@ -118,7 +119,7 @@ impl Engine {
         found.map_err(self.failed("read"))?.map(decode).transpose()
     }
 
-    /// The entries in quarantine from `from` on, in order. Each is read when the iterator gets there.
+    /// Returns the entries in quarantine from `from` on, in order. They are read lazily.
     pub(super) fn quarantined(
         &self,
         partition: Partition,
@@ -149,7 +150,7 @@ impl Engine {
         )
     }
 
-    /// Adds items, in order, to a generation that is coming in. They are durable then.
+    /// Durably adds `items`, which are in key order, to the generation of an incoming snapshot.
     pub(super) fn stage<'a>(
         &self,
         partition: Partition,
@@ -206,10 +207,12 @@ impl Engine {
         Ok(first.map_err(self.failed("read"))?.is_some())
     }
 
-    /// The generations of a partition that the tables have rows of. A removed one is among them until its tables are
-    /// merged. So the time of this does not grow with their size, and a node can wait for it when it starts.
+    /// Returns the generations of a partition that have rows in the tables. A removed generation is included
+    /// until its tables are merged. In return, the time of this call does not grow with the size of the
+    /// generations, so a node can wait for it at startup.
     pub(super) fn generations_in_tables(&self, partition: Partition) -> Result<Vec<u64>, StoreError> {
-        let (mut generations, version) = (Vec::new(), self.tree.version());
+        let mut generations = Vec::new();
+        let version = self.tree.version();
         let mut from = generation_key(partition, 0);
         while let Some(key) = version.first_key_in_tables(&from).map_err(self.failed("read"))?
             && *key < *generations_end(partition)
@@ -222,8 +225,8 @@ impl Engine {
         Ok(generations)
     }
 
-    /// Removes some rows of a generation, from the key `from` on. Returns the key to go on from, until none
-    /// is left.
+    /// Removes a batch of a generation's rows, from the key `from` on. Returns the key at which to continue,
+    /// or `None` if no row is left.
     pub(super) fn remove(
         &self,
         partition: Partition,
@@ -236,16 +239,16 @@ impl Engine {
             .version()
             .range(from, generation_key(partition, generation + 1))
             .fuse();
-        // The key is copied: the table's index would otherwise keep the whole block in memory that it was read from.
+        // Copy the key, or the new table's index would keep the key's whole source block in memory.
         let removed = rows.by_ref().take(sizes().removed_rows_max);
         self.write(removed.map(|row| Ok((row?.0[..].into(), None))))?;
         let next = rows.next().transpose().map_err(self.failed("read"))?;
         Ok(next.map(|(key, _)| key.to_vec()))
     }
 
-    /// Removes what deletes and overwrites have left in the files. Compactions do that only while keys are written.
-    /// It rewrites the remaining data before it removes the old files, so it does nothing if that takes more than
-    /// `bytes_max`.
+    /// Rewrites all tables without their deleted and overwritten rows. Usual compactions drop those only
+    /// while keys are being written. The remaining data is rewritten before the old files are removed, so
+    /// this does nothing if that data takes more than `bytes_max`.
     pub(super) fn remove_deleted_keys(&self, bytes_max: u64) -> Result<(), StoreError> {
         if !self.fits(bytes_max)? {
             return Ok(());
@@ -259,7 +262,8 @@ impl Engine {
 
     /// Lets scans jump over the removed keys that stay in the tables.
     pub(super) fn find_dead_ranges(&self) -> Result<(), StoreError> {
-        // A compaction that is due would replace the tables, and what is known of them.
+        // Compact first: a compaction that is due would replace the tables, and so invalidate their dead
+        // ranges.
         while self.compact()? {}
         self.tree
             .version()
@@ -267,9 +271,11 @@ impl Engine {
             .map_err(self.failed("read"))
     }
 
-    /// Whether the remaining data takes at most `bytes_max`. In doubt it counts: a rewrite that fills the disk ends the node.
+    /// Whether the remaining data takes at most `bytes_max`. If the tables are larger than that, this reads
+    /// the rows and adds up their sizes, because a rewrite that fills the disk ends the node.
     fn fits(&self, bytes_max: u64) -> Result<bool, StoreError> {
-        let (version, mut bytes) = (self.tree.version(), 0);
+        let version = self.tree.version();
+        let mut bytes = 0;
         if version.bytes() <= bytes_max {
             return Ok(true);
         }
@@ -283,7 +289,7 @@ impl Engine {
         Ok(true)
     }
 
-    /// How many bytes a rewrite may take on the way: half of what is free.
+    /// How many bytes a rewrite may use temporarily: half of the free space.
     pub(super) fn room(&self) -> u64 {
         disk().free_bytes(&self.dir).unwrap_or(0) / 2
     }
@@ -293,7 +299,8 @@ impl Engine {
         StoreError::Damaged { dir, partition }
     }
 
-    /// For `map_err`. It reopens a table that cannot be read, because the fault may be that of the descriptor, as with `ESTALE`.
+    /// For `map_err`: converts an error of the tree. Also reopens a table that cannot be read, because the
+    /// fault may lie in the file descriptor, as with `ESTALE`.
     pub(super) fn failed(&self, action: &'static str) -> impl FnOnce(io::Error) -> StoreError {
         move |error| {
             let error = StoreError::engine(action, &self.dir)(error);
@@ -305,7 +312,7 @@ impl Engine {
     }
 }
 
-/// All that a flush writes of one partition, in order.
+/// Returns all rows that a flush writes for one partition, in key order.
 fn rows(partition: Partition, changes: &Changes) -> impl Iterator<Item = (Slice, Option<Slice>)> {
     let position = (
         position_key(partition).into(),

@@ -60,16 +60,17 @@ pub enum StoreError {
     #[error("{}: a row of {partition} is damaged. Check the disk", dir.display())]
     Damaged { dir: PathBuf, partition: Partition },
 
-    /// A peer sent an item of a snapshot that no store can hold. It is not a KataKV node: close its
+    /// A peer sent a snapshot item that no store can hold. That peer is not a KataKV node: close its
     /// connection.
     #[error("an item of {bytes} bytes that no store can hold")]
     Item { bytes: usize },
 
-    /// The engine has panicked while it wrote changes, because of a bug in it or here. End the process.
+    /// The engine has panicked while it wrote changes, because of a bug in the engine or in this crate. End
+    /// the process.
     #[error("the storage engine has panicked; its message is on the standard error output")]
     Panicked,
 
-    /// The operating system has no thread left. Free some.
+    /// The operating system cannot start another thread. Free some threads.
     #[error("cannot start the thread of the store: {0}")]
     Thread(#[source] io::Error),
 }

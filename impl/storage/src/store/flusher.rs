@@ -9,12 +9,14 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-/// How long a few changes wait for others. A crash loses none of them: the log has them.
+/// The bounds on how long a small batch of changes waits for more before it is flushed. A crash loses none of
+/// these changes, because the log has them.
 const DELAY_MIN: Duration = Duration::from_secs(1);
 const DELAY_MAX: Duration = Duration::from_secs(600);
 
-/// For so many bytes in the engine, they wait one more second. Each flush adds a table, and every few tables are
-/// merged with the older ones. So frequent flushes would rewrite a large store again and again.
+/// The delay of a flush grows by one second for this many bytes in the engine. Each flush adds a table, and
+/// every few tables are merged with the older ones. So frequent flushes would rewrite a large store again and
+/// again.
 const BYTES_PER_SECOND_OF_DELAY: u64 = 256 << 10;
 
 impl Shared {
@@ -38,13 +40,13 @@ impl Shared {
     }
 }
 
-/// The background task. It ends when the engine fails.
+/// Runs the flusher's background task, until the engine fails.
 pub(super) async fn run(shared: Arc<Shared>) {
     loop {
         let engine_bytes = shared.engine.tree.version().bytes();
         shared.memtable.gather(delay(engine_bytes)).await;
         Mechanism::Flush.reached();
-        // It includes the wait for a flush of another thread.
+        // The measured time includes the wait for another thread's flush.
         shared.stopwatch.start();
         disk_latency(DiskWork::Tables).await;
         if shared.flush().is_err() {
@@ -54,7 +56,7 @@ pub(super) async fn run(shared: Arc<Shared>) {
     }
 }
 
-/// How long a few changes wait before they move into an engine of this size.
+/// How long a small batch of changes waits before it is flushed into an engine of this size.
 pub(super) fn delay(engine_bytes: u64) -> Duration {
     Duration::from_secs(engine_bytes / BYTES_PER_SECOND_OF_DELAY).clamp(DELAY_MIN, DELAY_MAX)
 }

@@ -1,15 +1,16 @@
-//! The rows of format 3, which backups of format 1 have, too. Their keys are those of today. The numbers in them
-//! are little-endian.
+//! Converts the rows of store format 3, which backups of format 1 also contain. Their keys are the same as in
+//! the current format, but the numbers in the rows are little-endian.
 
 use super::StoreError;
 use super::layout::{CLIENT, CLOCK, DEADLINE, VALUE};
 use katakv_core::{Bytes, Epoch};
 
-/// The earliest epoch with which the history of a partition begins whose keys have come from format 3. No other
-/// history begins so late: the partition would have had to fail in all those elections.
+/// The lowest first epoch of a partition whose keys were converted from format 3. No other partition's
+/// history begins this late, because all elections before that epoch would have had to fail.
 pub const FIRST_EPOCH_MIN: Epoch = Epoch(1000);
 
-/// The row of today for an item of format 3. `None` for the record of a client: those are not carried over.
+/// Converts the row of an item from format 3 to the current format. Returns `None` for a client's record,
+/// because those are not carried over.
 ///
 /// # Errors
 /// `Item` if no store of that format has such an item.

@@ -12,17 +12,18 @@ use std::time::Duration;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{Instant, sleep, sleep_until};
 
-/// How often to look whether merged tables are still being read.
+/// How often to check whether merged tables still have readers.
 const READERS_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
-/// A reclamation rewrites the whole store. So the next one waits so many times as long as it has taken.
+/// The pause after a reclamation, as a multiple of the time that it took. A reclamation rewrites the whole
+/// store.
 const RECLAIM_PAUSE_FACTOR: u32 = 10;
 
-/// What the task gets.
+/// A request to the garbage collector.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Garbage {
     Generation(Partition, u64),
-    /// Deleted keys, if that takes no more than so many bytes on the way.
+    /// Reclaim the space of deleted keys, if the rewrite needs at most `bytes_max` of temporary space.
     DeletedKeys {
         bytes_max: u64,
     },
@@ -31,7 +32,7 @@ pub(super) enum Garbage {
 }
 
 impl Shared {
-    /// Keys were removed, so there may be space to give back.
+    /// Tells the garbage collector that keys were removed, so there may be space to reclaim.
     pub(super) fn note_removed_keys(&self) {
         if !self.has_removed_keys.swap(true, Ordering::AcqRel) {
             let _ = self.garbage.send(Garbage::KeysRemoved);
@@ -39,14 +40,17 @@ impl Shared {
     }
 }
 
-/// The task. It ends when the engine fails. The next start of the node finds what it has not removed.
+/// Runs the garbage collector's task, until the engine fails. Garbage that is left is found at the node's
+/// next start.
 pub(super) async fn run(shared: Arc<Shared>, mut garbage: UnboundedReceiver<Garbage>) {
     let _report = ReportPanic(&shared.memtable);
-    let (mut reclaim_at, mut not_before) = (None, Instant::now());
+    let mut reclaim_at = None;
+    let mut not_before = Instant::now();
     // The generations whose removal has met a table that it could not read.
     let mut postponed = Vec::new();
     while shared.memtable.failure().is_none() {
-        // New tables are still in the page cache. After an error, the next estimate tries again and reports it.
+        // Sample new tables now, while they are still in the page cache. After an error, the next estimate
+        // tries again and reports it.
         let _ = shared.sample_tables();
         let has_readers = shared.engine.tree.remove_unused_files();
         let collected = tokio::select! {
@@ -77,7 +81,7 @@ pub(super) async fn run(shared: Arc<Shared>, mut garbage: UnboundedReceiver<Garb
         if let Err(error) = collected.or_else(|error| shared.engine.survive(error)) {
             shared.memtable.fail(error);
         }
-        // The node may stop here.
+        // Yield, so that a node that shuts down can stop the task here.
         tokio::task::yield_now().await;
     }
 }
@@ -90,7 +94,7 @@ fn compact(shared: &Shared) -> Result<(), StoreError> {
 }
 
 pub(super) async fn remove(shared: &Shared, garbage: Garbage) -> Result<(), StoreError> {
-    // Keys that are deleted from now on need another call.
+    // Clear the flag first: keys that are deleted from now on need another request.
     match garbage {
         Garbage::DeletedKeys { .. } => shared.deleted_keys_wait.store(false, Ordering::Release),
         Garbage::KeysRemoved => shared.has_removed_keys.store(false, Ordering::Release),
@@ -106,7 +110,8 @@ pub(super) async fn remove(shared: &Shared, garbage: Garbage) -> Result<(), Stor
     if !is_due && !slows_scans {
         return Ok(());
     }
-    // First the disk gets the position that names the next generation, and all changes of this one.
+    // Flush first, so that the disk has all changes of this generation, and the position that names the next
+    // one.
     disk_latency(DiskWork::Tables).await;
     if shared.flush().is_err() {
         // The failure is reported already.
@@ -116,7 +121,7 @@ pub(super) async fn remove(shared: &Shared, garbage: Garbage) -> Result<(), Stor
         Garbage::Generation(partition, generation) => {
             let mut next = shared.engine.remove(partition, generation, None)?;
             while let Some(from) = next {
-                // The node may stop here.
+                // Yield, so that a node that shuts down can stop the task here.
                 tokio::task::yield_now().await;
                 next = shared.engine.remove(partition, generation, Some(from))?;
             }

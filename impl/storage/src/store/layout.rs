@@ -19,7 +19,7 @@ use katakv_codec as codec;
 use katakv_core::{Bytes, ClientRecord, EntryId, Epoch, Index, Partition, Versioned};
 use std::ops::Range;
 
-/// The longest key. The engine panics at a longer one.
+/// The length of the longest key. The engine panics on a longer one.
 pub const KEY_BYTES_MAX: usize = u16::MAX as usize - ROW_PREFIX_BYTES;
 
 /// The length of what precedes a key in [`row_key`].
@@ -46,7 +46,7 @@ pub(super) const KINDS: Range<u8> = VALUE..CLOCK + 1;
 /// never copied into a snapshot or a backup.
 pub(super) const RECEIPT: u8 = 255;
 
-/// No partition has this number.
+/// The key of the row with the store's format and identity. No partition has the number 255.
 pub(super) const IDENTITY: [u8; 1] = [255];
 
 pub(super) fn identity_row(identity: Identity) -> Vec<u8> {
@@ -62,7 +62,7 @@ pub(super) fn generation_key(partition: Partition, generation: u64) -> Vec<u8> {
     [&[partition.0, GENERATIONS][..], &generation.to_be_bytes()].concat()
 }
 
-/// After all generations of a partition.
+/// Returns a key that sorts after all generations of a partition.
 pub(super) fn generations_end(partition: Partition) -> Vec<u8> {
     vec![partition.0, GENERATIONS + 1]
 }
@@ -87,7 +87,7 @@ pub(super) fn quarantined_id(key: &[u8]) -> Option<EntryId> {
     decode_id(key.get(2..)?)
 }
 
-/// After all rows of a partition.
+/// Returns a key that sorts after all rows of a partition.
 pub(super) fn partition_end(partition: Partition) -> Vec<u8> {
     vec![partition.0 + 1]
 }
@@ -124,12 +124,12 @@ pub(super) fn decode_value(bytes: &[u8]) -> Option<Versioned> {
     })
 }
 
-/// The version alone. The value may be large, and is not copied.
+/// Decodes only the version of a value's row. The value may be large, and is not copied.
 pub(super) fn decode_version(bytes: &[u8]) -> Option<EntryId> {
     decode_id(bytes.get(..16)?)
 }
 
-/// What an item of a snapshot is about.
+/// The kind of data in an item of a snapshot.
 pub enum ItemKind<'a> {
     /// The value or the deadline of this key.
     OfKey(&'a [u8]),
@@ -150,18 +150,19 @@ impl ItemKind<'_> {
     }
 }
 
-/// The key of the item in a snapshot that has the deadline of `key`.
+/// Returns the key of the snapshot item that holds the deadline of `key`.
 pub fn deadline_item_key(key: &[u8]) -> Bytes {
     [&[DEADLINE], key].concat().into()
 }
 
-/// The key and its deadline, if the item of a snapshot is of that kind.
+/// Decodes a snapshot item into a key and its deadline. Returns `None` if the item holds no deadline.
 pub fn decode_deadline_item(item_key: &[u8], row: &[u8]) -> Option<(Bytes, u64)> {
     Some((item_key.strip_prefix(&[DEADLINE])?.into(), decode_number(row)?))
 }
 
-/// Checks an item of a snapshot: a row without the prefix of its generation. Returns the entry that it
-/// belongs to, if it names one; `None` if no store can hold the item.
+/// Checks an item of a snapshot, which is a row without the prefix of its generation. Returns `None` if no
+/// store can hold the item. Otherwise the inner option is the entry that the item belongs to, if it names
+/// one.
 pub(super) fn check_item(key: &[u8], row: &[u8]) -> Option<Option<EntryId>> {
     let (kind, key) = key.split_first()?;
     if key.len() > KEY_BYTES_MAX {

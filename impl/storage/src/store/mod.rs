@@ -86,17 +86,17 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
-/// How many bytes of keys and values may wait for the engine. Each change counts a fixed number of bytes
-/// more.
+/// How many bytes of keys and values may wait for the engine. Each change also counts a fixed overhead.
 pub const MEMTABLE_BYTES_MAX: usize = Sizes::REAL.memtable_bytes_max;
 
 /// The stores of all partitions of a node.
 ///
-/// Dropping it moves all applied changes into the engine, unless the engine has failed.
+/// Dropping the stores moves all applied changes into the engine, unless the engine has failed.
 #[derive(Debug)]
 pub struct Stores {
     shared: Arc<Shared>,
-    /// Not a part of `shared`: its snapshots refer to `shared`, and that cycle would keep the store open forever.
+    /// The snapshots and scan views that the driver has yet to fetch. They are not part of `shared`, because
+    /// they refer to `shared`, and that cycle would keep the store open forever.
     pending: Arc<Pending>,
     staging: Staging,
     tasks: Vec<BackgroundTask>,
@@ -114,7 +114,7 @@ pub enum Expected {
     StoreWithReceipts,
 }
 
-/// What the parts of the store share.
+/// The state that the parts of the store share.
 #[derive(Debug)]
 struct Shared {
     expected: Expected,
@@ -125,14 +125,14 @@ struct Shared {
     garbage: UnboundedSender<Garbage>,
     /// Whether [`Garbage::DeletedKeys`] waits for the garbage collector.
     deleted_keys_wait: AtomicBool,
-    /// The same for [`Garbage::KeysRemoved`].
+    /// Whether [`Garbage::KeysRemoved`] waits for the garbage collector.
     has_removed_keys: AtomicBool,
     space: Space,
     /// How long flushes take.
     stopwatch: Arc<Stopwatch>,
     slow_reads: Arc<SlowReads>,
     gathering: Gathering,
-    /// The last number that a generation got.
+    /// The highest generation number that has been assigned.
     last_generation: AtomicU64,
     /// See [`Stores::hold`]. Fields drop in order, so this one must follow `engine`.
     held: Mutex<Option<Lock>>,
@@ -210,7 +210,8 @@ impl Stores {
         expected: Expected,
         bytes_max: usize,
     ) -> Result<(Stores, Vec<PartitionStore>), StoreError> {
-        let (mut positions, mut last_generation) = (Vec::new(), 0);
+        let mut positions = Vec::new();
+        let mut last_generation = 0;
         for partition in Partition::all() {
             let position = engine.position(partition)?;
             let generations = engine.generations_in_tables(partition)?.into_iter();
@@ -253,17 +254,17 @@ impl Stores {
         Ok((stores, partitions.collect::<Result<_, _>>()?))
     }
 
-    /// Takes in snapshots of other nodes.
+    /// Returns the handle that receives snapshots from other nodes.
     pub fn staging(&self) -> &Staging {
         &self.staging
     }
 
-    /// Returns the snapshot to which a replica's store has given this name, once.
+    /// Removes and returns the snapshot to which a replica's store has given this `name`.
     pub fn take_snapshot(&self, name: u64) -> Option<StoreSnapshot> {
         self.pending.take_snapshot(name)
     }
 
-    /// Returns the oldest view that the store of `partition` has made for a scan, once.
+    /// Removes and returns the oldest view that the store of `partition` has made for a scan.
     pub fn take_view(&self, partition: Partition) -> Option<ScanView> {
         self.pending.take_view(partition)
     }
@@ -273,20 +274,22 @@ impl Stores {
         StoreSnapshot::newest(&self.shared, partition)
     }
 
-    /// The names of all snapshots of a partition that are on the disk, whole or in part. The replica uses one of them.
+    /// Returns the generations of a partition that have rows on the disk, whether complete or partial. The
+    /// replica uses one of them.
     ///
     /// # Errors
     /// The engine's failure.
     pub fn generations(&self, partition: Partition) -> Result<Vec<u64>, StoreError> {
-        let (engine, mut generations) = (&self.shared.engine, Vec::new());
+        let engine = &self.shared.engine;
+        let mut generations = Vec::new();
         for generation in engine.generations_in_tables(partition)? {
             generations.extend(engine.has_rows(partition, generation)?.then_some(generation));
         }
         Ok(generations)
     }
 
-    /// Removes every generation that `is_needed` rejects. A crash may have interrupted its transfer or its
-    /// removal.
+    /// Removes every generation that `is_needed` rejects. Such a generation is left if a crash interrupts its
+    /// transfer or its removal.
     ///
     /// # Errors
     /// The engine's failure.
@@ -301,9 +304,9 @@ impl Stores {
         Ok(())
     }
 
-    /// Removes deleted keys from the disk in the background, unless this takes more than `bytes_max` on the
-    /// way. Returns `false` if an earlier call waits for that, and does it for this one, too: it may take longer
-    /// than the time between two calls.
+    /// Removes deleted keys from the disk in the background, unless the rewrite needs more than `bytes_max`
+    /// of temporary space. Returns `false` if an earlier request is still waiting, which then covers this one
+    /// too. That happens because a rewrite may take longer than the time between two calls.
     pub fn remove_deleted_keys(&self, bytes_max: u64) -> bool {
         let is_new = !self.shared.deleted_keys_wait.swap(true, Ordering::AcqRel);
         if is_new {
@@ -322,12 +325,12 @@ impl Stores {
         self.shared.memtable.bytes()
     }
 
-    /// How long the engine takes to write what waits for it.
+    /// Returns the stopwatch that times the flushes into the engine.
     pub fn stopwatch(&self) -> Arc<Stopwatch> {
         Arc::clone(&self.shared.stopwatch)
     }
 
-    /// How long the replicas wait for the tables.
+    /// Returns the tracker of the replicas' slow reads of tables.
     pub fn slow_reads(&self) -> Arc<SlowReads> {
         Arc::clone(&self.shared.slow_reads)
     }
@@ -343,7 +346,7 @@ impl Stores {
         self.shared.memtable.failure()
     }
 
-    /// The damage that was no failure.
+    /// Returns the record of the failed reads that the store has survived.
     pub fn damage(&self) -> &Arc<Damage> {
         &self.shared.engine.damage
     }
@@ -367,8 +370,8 @@ impl Stores {
         self.shared.flush()
     }
 
-    /// All that a partition has applied. It needs as much memory as the partition's data: it is for comparing
-    /// a node with the checker's.
+    /// Returns all data that a partition has applied. The result holds the whole partition in memory, so it
+    /// is meant for comparing a node with the checker's.
     ///
     /// # Errors
     /// The engine's failure.

@@ -19,7 +19,7 @@ impl Stores {
     /// Creates a store in `to` with each partition that can be read completely in `from`, which stays unchanged.
     /// Returns how far each partition can be trusted, or its damage. A damaged partition is empty in the copy.
     ///
-    /// The copy has the identity of the original. Only if that is unreadable, it gets `identity`.
+    /// The copy has the identity of the original. It gets `identity` only if the original's is unreadable.
     pub fn copy_intact(
         from: &Path,
         to: &Path,
@@ -45,8 +45,8 @@ impl Stores {
     }
 }
 
-/// Copies all rows from the key `from` on and before `end`. If one is unreadable, copies none and returns the reason
-/// as the inner error.
+/// Copies all rows with keys in `from..end`. If a row is unreadable, copies none and returns the reason as
+/// the inner error.
 fn copy(source: &DamagedTree, target: &dyn Tree, from: &[u8], end: &[u8]) -> io::Result<io::Result<Trust>> {
     let (rows, trust) = match source.range(from, end) {
         Ok(found) => found,

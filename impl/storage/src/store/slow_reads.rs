@@ -1,26 +1,26 @@
-//! Notices that reads of the tables crawl. A replica waits for each of its reads, so such a node serves hardly anybody,
-//! although its heartbeats still leave in between.
+//! Detects that reads of the tables are very slow. A replica waits for each of its reads, so such a node
+//! serves hardly any client, although it still sends heartbeats between the reads.
 //!
-//! A sick node gets few reads, so it may stop noticing that they are slow, and lead again. A read that hangs
-//! stops its worker, and to all others that looks like a dead node.
+//! An unhealthy node gets few reads, so it may stop noticing that they are slow, and lead again. A read that
+//! hangs stops its worker, which looks like a dead node to the peers.
 
 use parking_lot::Mutex;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A read counts as slow from this time on. No busy processor explains that.
+/// A read that takes at least this long counts as slow. A busy processor cannot explain such a delay.
 const SLOW: Duration = Duration::from_millis(100);
-/// One read counts for no more, because the whole process may have been paused.
+/// The most time that is counted for one read, because the whole process may have been paused.
 const COUNTED_MAX: Duration = Duration::from_secs(1);
-/// Reads crawl once the slow ones have taken so much longer than the time between them.
+/// The node counts as unhealthy once its slow reads have taken this much longer than the time between them.
 const EXCESS: Duration = Duration::from_secs(2);
 
-/// By how much the slow reads have exceeded the time between them, and when the last one has ended.
+/// Tracks slow reads: by how much their time exceeds the time between them, and when the last one ended.
 #[derive(Debug, Default)]
 pub struct SlowReads(Mutex<Option<(Duration, Instant)>>);
 
 impl SlowReads {
-    /// A read that `began` then has just ended.
+    /// Records a read that started at `began` and has just ended.
     pub fn note(&self, began: Instant) {
         let now = Instant::now();
         if now - began >= SLOW {
@@ -30,7 +30,7 @@ impl SlowReads {
         }
     }
 
-    /// Whether recent reads have been so slow that the node counts as sick.
+    /// Whether recent reads have been so slow that the node counts as unhealthy.
     pub fn crawl(&self) -> bool {
         excess_at(*self.0.lock(), Instant::now()) >= EXCESS
     }

@@ -14,45 +14,50 @@ use katakv_core::{PARTITIONS, Partition};
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// The tables are rewritten if one part in so many belongs to removed keys. One partition that moves away is enough.
+/// The tables are rewritten if `1 / WASTE_DIVISOR` of their size belongs to removed keys. One partition that
+/// moves away is enough for that.
 const WASTE_DIVISOR: u64 = 16;
-/// The same while that part still grows. Under steady expiry, three bytes are then rewritten for each removed one.
+/// Replaces [`WASTE_DIVISOR`] while the share of removed keys still grows. Under steady expiry, three bytes
+/// are then rewritten for each removed byte.
 const GROWING_WASTE_DIVISOR: u64 = 4;
-/// The same together with overwritten values, such as those of keys that were removed and then set again.
+/// Like [`WASTE_DIVISOR`], for removed keys and overwritten values together. The latter include the values of
+/// keys that were removed and then set again.
 const OVERWRITTEN_WASTE_DIVISOR: u64 = 3;
 
 /// Tables below this size have too few sampled rows for an estimate.
 const SMALL_BYTES: u64 = 1 << 20;
-/// Such tables are rewritten if that costs at most one page for each removed key.
+/// Tables below [`SMALL_BYTES`] are rewritten if that costs at most this many bytes, one page, for each
+/// removed key.
 const BYTES_PER_REMOVAL: u64 = 4 << 10;
 
-/// So many removed keys cost a scan about a millisecond. Fewer are not worth a flush.
+/// This many removed keys slow a scan down by about a millisecond. Fewer are not worth a flush.
 const SLOWING_REMOVALS: u64 = 4096;
-/// Removals have ebbed if the last decision has seen less than one part in so many of them.
+/// A burst of removals has ended if less than `1 / EBBED_DIVISOR` of them came since the last decision.
 const EBBED_DIVISOR: u64 = 8;
 
-/// An estimate is hardly ever wrong by more than one part in so many of the tables.
+/// An estimate is hardly ever wrong by more than `1 / ERROR_DIVISOR` of the tables' size.
 const ERROR_DIVISOR: u64 = 16;
 
 #[derive(Debug, Default)]
 pub(super) struct Space {
-    /// Locked while tables are read.
+    /// The sample of the tables. Its lock is held while tables are read.
     sample: Mutex<Sample>,
-    /// For partition workers, which must not wait for the disk.
+    /// The sizes from the last sample. They have their own lock, because partition workers must not wait for
+    /// the disk.
     sizes: Mutex<Sizes>,
-    /// The bytes of removed keys at the last decision, if that has put a rewrite off.
+    /// The bytes of removed keys at the last decision, if that decision postponed a rewrite. Otherwise 0.
     last_waste: AtomicU64,
     /// How many keys were removed since the last decision.
     pub(super) removals: AtomicU64,
-    /// How many were removed before that, and may still be in the way of scans.
+    /// How many keys were removed before the last decision, and may still slow scans down.
     earlier_removals: AtomicU64,
 }
 
 #[derive(Debug, Default)]
 struct Sizes {
-    /// What the tables took on the disk when they were sampled.
+    /// The size of the tables on the disk when they were sampled.
     sampled_bytes: u64,
-    /// By partition, and before compression.
+    /// The estimated size of each partition's live rows, before compression.
     live_bytes: [u64; PARTITIONS as usize],
 }
 
@@ -77,7 +82,7 @@ impl Shared {
         Ok(has_new)
     }
 
-    /// About how many bytes the tables have of a partition, before compression.
+    /// Estimates how many bytes of a partition the tables hold, before compression.
     pub(super) fn partition_bytes(&self, partition: Partition) -> u64 {
         let bytes = self.engine.tree.version().bytes();
         let sizes = self.space.sizes.lock();
@@ -127,14 +132,14 @@ impl Shared {
         has_ebbed
     }
 
-    /// `false` if the rows that a rewrite would keep clearly take more than `bytes_max`.
+    /// Returns `false` only if the rows that a rewrite would keep clearly take more than `bytes_max`.
     pub(super) fn may_fit(&self, bytes_max: u64) -> Result<bool, StoreError> {
         let bytes = self.engine.tree.version().bytes();
         Ok(bytes <= bytes_max || self.estimate(RowState::Live)? <= bytes_max + bytes / ERROR_DIVISOR)
     }
 
-    /// The bytes of the rows in this state. Changes in the memtable count without a flush: each flush brings the next
-    /// compaction closer, which rewrites cold data.
+    /// Estimates the bytes of the rows in this `state`. Changes in the memtable are counted without flushing
+    /// them, because each flush brings the next compaction closer, and that rewrites cold data.
     fn estimate(&self, state: RowState) -> Result<u64, StoreError> {
         loop {
             for row in self.space.sample.lock().rows_mut() {
@@ -149,7 +154,8 @@ impl Shared {
         }
     }
 
-    /// What a change that is not flushed yet makes of a row.
+    /// Returns the state that an unflushed change gives a row, or `None` if the memtable has no change of the
+    /// row.
     fn state_by_memtable(&self, row_key: &[u8]) -> Option<RowState> {
         let partition = partition_of(row_key)?;
         let generation = self
@@ -166,7 +172,7 @@ impl Shared {
     }
 }
 
-/// `None` for the row with the node's identity.
+/// Returns the partition of a row, or `None` for the row with the node's identity.
 fn partition_of(row_key: &[u8]) -> Option<Partition> {
     row_key
         .first()

@@ -29,8 +29,8 @@ use std::sync::atomic::Ordering;
 #[derive(Clone, Debug)]
 pub struct Staging(pub(super) Arc<Shared>);
 
-/// Items that are not on the disk yet, by the generation to which they belong. They go there as tables of
-/// their own, so the memtable has no part in it.
+/// Received items that are not on the disk yet, by partition and generation. They are written as tables of
+/// their own, and bypass the memtable.
 #[derive(Debug, Default)]
 pub(super) struct Gathering(Mutex<BTreeMap<(Partition, u64), Items>>);
 
@@ -40,7 +40,7 @@ impl Staging {
         self.0.last_generation.fetch_add(1, Ordering::Relaxed) + 1
     }
 
-    /// Adds items to it, which come after all those before.
+    /// Adds `items` to a generation. Their keys must sort after those of all earlier items.
     ///
     /// # Errors
     /// `Item` if a store cannot hold one of them: the sender is not a KataKV node. Otherwise the engine's
@@ -65,14 +65,15 @@ impl Staging {
         self.0.engine.stage(partition, generation, table.iter())
     }
 
-    /// The generation has all its items: makes them durable, together with its receipt.
+    /// Completes a generation that has all its items: makes them durable, together with its receipt.
     ///
     /// # Errors
     /// The engine's failure.
     pub fn finish(&self, partition: Partition, generation: u64) -> Result<(), StoreError> {
         let rest = self.0.gathering.0.lock().remove(&(partition, generation));
         let receipt: (&[u8], &[u8]) = (&[RECEIPT], &[]);
-        // A second receipt does no harm, and a node with an unreadable table may be needed for a majority.
+        // If the read fails on an unreadable table, write the receipt anyway. A second receipt does no harm,
+        // and this node may be needed for a majority.
         let has_receipt = self.0.engine.has_receipt(partition, generation);
         let has_receipt = has_receipt.or_else(|error| self.0.engine.survive(error).map(|()| false))?;
         let receipt = (!has_receipt).then_some(receipt);

@@ -29,7 +29,8 @@ pub(super) fn write_row(tree: &dyn Tree, key: &[u8], row: &[u8]) {
 
 /// Stalls the engine for as long as the result exists.
 pub fn stall(stores: &Stores) -> impl Sized + use<> {
-    let (shared, (resume, resumed)) = (Arc::clone(&stores.shared), std::sync::mpsc::sync_channel(0));
+    let shared = Arc::clone(&stores.shared);
+    let (resume, resumed) = std::sync::mpsc::sync_channel(0);
     std::thread::spawn(move || {
         let _flushing = shared.flushing.lock();
         resumed.iter().for_each(drop);

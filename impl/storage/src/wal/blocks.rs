@@ -1,7 +1,7 @@
-//! Writes a segment in whole blocks, past the page cache (`O_DIRECT`).
+//! Writes a segment in whole blocks, bypassing the page cache (`O_DIRECT`).
 //!
-//! The log is read only at a start, so its pages would only push others out of the cache. And to fill them and write them
-//! back takes more processor time than to give the bytes to the disk.
+//! The log is read only at startup, so its pages would only push others out of the cache. Filling those pages
+//! and writing them back also takes more processor time than a direct write.
 //!
 //! Such a write covers whole blocks, from memory that is aligned to a block. So it repeats the beginning of its first
 //! block, if that has any, and ends with zeros. The disk gets the same bytes as it would from the page cache.
@@ -20,25 +20,27 @@ use katakv_platform::Mechanism;
 
 const BLOCK_BYTES: usize = format::BLOCK_BYTES as usize;
 
-/// How many zeros one write has. A sync of the current segment may have to wait for it.
+/// How many zeros preallocation writes at once. A sync of the current segment may have to wait for one such
+/// write.
 const ZEROS_BYTES: usize = 1 << 20;
 
-/// Appends to a file that is zero from its end on.
+/// Appends to a file that holds only zeros after the appended bytes.
 #[derive(Debug)]
 pub(super) struct BlockWriter {
     pub(super) file: Box<dyn File>,
-    /// 1 if the file is written through the page cache.
+    /// The alignment of writes, or 1 if the file is written through the page cache.
     block_bytes: usize,
-    /// Where the last block begins that is not full.
+    /// The offset of the first block that is not full.
     offset: u64,
-    /// What that block has.
+    /// The bytes that the block at `offset` already holds.
     partial: Vec<u8>,
-    /// Has room for one write, wherever the aligned part begins.
+    /// The buffer for one write, with spare room for aligning it.
     memory: Vec<u8>,
 }
 
 impl BlockWriter {
-    /// Appends to `file`, which has `written` and then zeros. It uses the page cache if the file system has no other way.
+    /// Creates a writer that appends to `file`, which holds `written` and then zeros. The writer uses the
+    /// page cache only if the file system does not support direct writes.
     pub(super) fn new(file: Box<dyn File>, written: &[u8], layout: Layout) -> BlockWriter {
         let is_direct = file.bypass_page_cache(layout.block_bytes);
         if is_direct {
@@ -55,7 +57,7 @@ impl BlockWriter {
         }
     }
 
-    /// Where the next bytes go.
+    /// The offset at which the next bytes are appended.
     pub(super) fn end(&self) -> u64 {
         self.offset + self.partial.len() as u64
     }
@@ -74,13 +76,13 @@ impl BlockWriter {
         Ok(())
     }
 
-    /// The next bytes go to `offset`, where a block begins.
+    /// Moves the writer to `offset`, which must be the start of a block.
     pub(super) fn seek(&mut self, offset: u64) {
         self.offset = offset;
         self.partial.clear();
     }
 
-    /// Writes the first so many bytes of a new file, as zeros.
+    /// Fills the first `bytes` bytes of a new file with zeros.
     pub(super) fn fill_with_zeros(&self, bytes: u64) -> io::Result<()> {
         let mut memory = vec![0; bytes.min(ZEROS_BYTES as u64) as usize + BLOCK_BYTES];
         for offset in (0..bytes).step_by(ZEROS_BYTES) {

@@ -14,7 +14,7 @@ use crate::disk::{Lock, disk};
 #[derive(Debug)]
 pub(super) struct Directory {
     pub(super) path: PathBuf,
-    /// The formats that its segments may have.
+    /// The format versions that the log's segments may have.
     pub(super) formats: RangeInclusive<u32>,
     _lock: Lock,
 }
@@ -28,7 +28,7 @@ impl Directory {
             }
             _ => {}
         }
-        // Also if the directory existed: the process that created it may have died before it synced the
+        // Sync even if the directory existed: the process that created it may have died before it synced the
         // parent.
         directory::sync_name(path).map_err(WalError::io("sync the name of", path))?;
         // Locks the directory itself, so no lock file is left behind.
@@ -40,7 +40,7 @@ impl Directory {
         })
     }
 
-    /// The same, to read segments of an older format.
+    /// Returns this directory, set to accept only segments of the older `format`.
     pub(super) fn of_format(self, format: u32) -> Directory {
         let formats = format..=format;
         Directory { formats, ..self }
@@ -73,7 +73,7 @@ pub(super) fn segments(dir: &Path) -> Result<Vec<u64>, WalError> {
             .to_str()
             .and_then(|name| name.strip_prefix("wal-")?.strip_suffix(".seg"));
         let number = digits.and_then(|digits| digits.parse::<u64>().ok());
-        // Only names that `segment_path` makes: "wal-1.seg" is not the file "wal-00000001.seg".
+        // Accept only names that `segment_path` makes: "wal-1.seg" is not the file "wal-00000001.seg".
         let is_segment = |number: &u64| *number != FENCE && segment_path(dir, *number) == path;
         segments.extend(number.filter(is_segment));
     }

@@ -11,9 +11,9 @@ pub type ReplayError = Box<dyn std::error::Error + Send + Sync>;
 
 /// An error of the write-ahead log. Offsets are in bytes from the beginning of the file.
 ///
-/// [`Wal::open`](super::Wal::open) returns all of them except `PayloadTooLarge` and `Poisoned`. It has
+/// [`Wal::open`](super::Wal::open) can return every variant except `PayloadTooLarge` and `Poisoned`. It has
 /// changed no file then, unless the error is `Io`. `append`, `flush` and `sync` return `PayloadTooLarge`,
-/// `Io` and `Poisoned`; [`WalHandle`](super::WalHandle) returns the first and the last of these.
+/// `Io` and `Poisoned`. [`WalHandle`](super::WalHandle) returns `PayloadTooLarge` and `Poisoned`.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "each message explains its fields")]
 pub enum WalError {
@@ -87,7 +87,8 @@ pub enum WalError {
         found: Identity,
     },
 
-    /// Another version of the program wrote this. If it is a later one, start that. Convert a log of format 1.
+    /// Another version of the program wrote the segment. If that version is a later one, start it. If the log
+    /// has format 1, convert the log.
     #[error(
         "{}: offset {offset}: it has format version {found}, and katakv {} reads up to {known}. Nothing was \
          changed. {}",
@@ -150,10 +151,10 @@ impl WalError {
 /// The part of a segment that [`WalError::Damaged`] is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum DamagedPart {
-    /// The header. So nothing in the segment can be trusted.
+    /// The segment's header is damaged, so nothing in the segment can be trusted.
     #[error("header of the segment")]
     Header,
-    /// The record with this lsn. Those before it are intact, those after it may be.
+    /// The record with this lsn is damaged. The records before it are intact, and those after it may be.
     #[error("record of lsn {0}")]
     Record(Lsn),
 }

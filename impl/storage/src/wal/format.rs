@@ -12,14 +12,15 @@ pub const PAYLOAD_BYTES_MAX: usize = 8 << 20;
 pub(super) const HEADER_BYTES: usize = 48;
 /// The length of a record without its payload.
 pub(super) const RECORD_HEADER_BYTES: usize = 25;
-/// The version of a new log.
+/// The format version of a new log.
 pub(super) const VERSION: u32 = 3;
-/// The version of 0.1.0: its groups follow each other without a gap, and it has no seals.
+/// The format version of release 0.1.0. Its groups follow each other without a gap, and it has no seals.
 pub(super) const VERSION_2: u32 = 2;
 
 /// The size of a block of most file systems and disks.
 pub(super) const BLOCK_BYTES: u64 = 4 << 10;
-/// A segment has at least so many blocks. So a tiny one, as tests and simulations have, has smaller blocks.
+/// The minimum number of blocks in a segment. A tiny segment, as in tests and simulations, therefore has
+/// smaller blocks.
 const BLOCKS_MIN: u64 = 256;
 
 const MAGIC: [u8; 8] = *b"katakvWL";
@@ -49,7 +50,7 @@ impl Lsn {
         Lsn(self.0 + 1)
     }
 
-    /// The lsns that records in `bytes` bytes can have, if this is the first one.
+    /// Returns the lsns that the records in `bytes` bytes can have, if the first record has the lsn `self`.
     pub(super) fn range_within(self, bytes: usize) -> RangeInclusive<u64> {
         self.0..=self.0.saturating_add((bytes / RECORD_HEADER_BYTES) as u64)
     }
@@ -66,7 +67,7 @@ impl fmt::Display for Lsn {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Identity(pub [u8; 16]);
 
-/// As hexadecimal digits.
+/// Formats the identity as hexadecimal digits.
 impl fmt::Display for Identity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
@@ -77,12 +78,13 @@ impl fmt::Display for Identity {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Layout {
     pub block_bytes: u64,
-    /// Whole blocks.
+    /// The size of the file, which is a whole number of blocks.
     pub file_bytes: u64,
 }
 
 impl Layout {
-    /// With room for `segment_bytes` of header and records, although the header has a block of its own.
+    /// Returns a layout with room for `segment_bytes` of header and records, plus the padding that gives the
+    /// header a block of its own.
     pub(super) fn new(segment_bytes: u64) -> Layout {
         let block_bytes = 1 << (segment_bytes / BLOCKS_MIN).clamp(1, BLOCK_BYTES).ilog2();
         let after_header = block_bytes - (HEADER_BYTES as u64).min(block_bytes);
@@ -93,7 +95,7 @@ impl Layout {
         layout.at_least(segment_bytes.saturating_add(after_header))
     }
 
-    /// The same, grown to `bytes` if it is smaller.
+    /// Returns this layout, with the file grown to hold `bytes` if it is smaller.
     pub(super) fn at_least(self, bytes: u64) -> Layout {
         let bytes = bytes.checked_next_multiple_of(self.block_bytes).unwrap_or(bytes);
         Layout {
@@ -103,8 +105,9 @@ impl Layout {
     }
 }
 
-/// What stands for the number of its segment in the CRC of a seal. A seal is an empty record with the next lsn, which
-/// says that all records before it are synced. With this CRC it is never taken for a record.
+/// Returns the value that replaces the segment's number in the CRC of a seal. A seal is an empty record with
+/// the next lsn, which says that all records before it are synced. Its different CRC keeps it from being
+/// taken for a record.
 pub(super) fn seals_of(segment: u64) -> u64 {
     !segment
 }
@@ -148,11 +151,11 @@ impl Header {
     }
 }
 
-/// A record as it lies in a segment.
+/// A record as it is stored in a segment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Record<'a> {
     pub lsn: Lsn,
-    /// The log was synced up to here when the record was appended. Less than `lsn`.
+    /// The lsn up to which the log was synced when this record was appended. It is less than `lsn`.
     pub synced_through: Lsn,
     pub partition: u8,
     pub payload: &'a [u8],
@@ -163,7 +166,7 @@ impl<'a> Record<'a> {
         RECORD_HEADER_BYTES + self.payload.len()
     }
 
-    /// Appends the record to `out`, as one of segment `segment`.
+    /// Appends the encoded record to `out`, with a CRC that binds it to `segment`.
     pub(super) fn encode(&self, segment: u64, out: &mut Vec<u8>) {
         assert!(
             self.synced_through < self.lsn,
@@ -205,21 +208,22 @@ impl<'a> Record<'a> {
         })
     }
 
-    /// The record `lsn` that follows the offset `end`, and where it begins: there, or at the next block.
+    /// Decodes the record `lsn` that follows the offset `end`, and returns it with its offset. The record
+    /// begins at `end`, or at the next block boundary.
     pub(super) fn following(
         content: &'a [u8],
         end: usize,
         segment: u64,
         lsn: Lsn,
     ) -> Option<(usize, Record<'a>)> {
-        places_after(end)
+        candidate_offsets(end)
             .find_map(|at| Some((at, Record::decode(content.get(at..)?, segment, &(lsn.0..=lsn.0))?)))
     }
 
     /// Whether `content` may have been truncated within record `lsn`, which would follow the offset `end`.
     /// Either the record's header does not fit, or the header announces more bytes than remain.
     pub(super) fn may_be_cut_off(content: &[u8], end: usize, lsn: Lsn) -> bool {
-        places_after(end).any(|at| {
+        candidate_offsets(end).any(|at| {
             let Some(payload) = content.get(at + RECORD_HEADER_BYTES..) else {
                 return true;
             };
@@ -252,14 +256,15 @@ impl<'a> Record<'a> {
 
 /// The offsets at which the next record may begin if the previous one ends at `end`: `end` itself, or the
 /// next block boundary, for each possible block size.
-fn places_after(end: usize) -> impl Iterator<Item = usize> {
+fn candidate_offsets(end: usize) -> impl Iterator<Item = usize> {
     (0..=BLOCK_BYTES.ilog2()).map(move |block| end.next_multiple_of(1 << block))
 }
 
-/// Where the last byte that is not zero ends. No record begins after that, since no lsn is zero.
+/// Returns the length of `content` without its trailing zeros. No record begins in those, since no lsn is
+/// zero.
 pub(super) fn used_bytes(content: &[u8]) -> usize {
     let mut used = content;
-    // First in blocks, since most of a segment may be free.
+    // Strip whole blocks first, since most of a segment may be empty.
     while let Some(rest) = used.strip_suffix(&[0; 4096]) {
         used = rest;
     }
@@ -267,7 +272,8 @@ pub(super) fn used_bytes(content: &[u8]) -> usize {
     last.map_or(0, |last| last + 1)
 }
 
-/// Covers the number of the segment, then all of the record except the CRC itself.
+/// Computes a record's CRC. It covers the number of the segment, and then the whole record except the CRC
+/// itself.
 fn record_crc(segment: u64, record: &[u8]) -> u32 {
     let seed = crc32c::crc32c(&segment.to_le_bytes());
     crc32c::crc32c_append(crc32c::crc32c_append(seed, &record[..CRC_AT]), &record[LSN_AT..])

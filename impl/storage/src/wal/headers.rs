@@ -37,7 +37,8 @@ pub(super) fn read_all(directory: &Directory, identity: Identity) -> Result<Segm
         match read(&file, &directory.formats)? {
             Some((version, header)) => headers.push((version, check(file, header, number, identity)?)),
             None if had_header => return Err(WalError::damaged_header(file)),
-            // A purge keeps the segment to which records are appended.
+            // The previous segment must be lost, because a purge keeps the segment to which records are
+            // appended.
             None if headers.is_empty() && number != 1 => {
                 let file = directory.segment_path(number - 1);
                 return Err(WalError::MissingSegment { file });
@@ -67,7 +68,8 @@ pub(super) fn identity(directory: &Directory) -> Result<Identity, WalError> {
     Err(WalError::damaged_header(file))
 }
 
-/// The header of a segment, if it has an intact one. It must be of a `known` format.
+/// Reads the header of a segment, or returns `None` if it has no intact one. Fails if the format is not a
+/// `known` one.
 pub(super) fn read(file: &Path, known: &RangeInclusive<u32>) -> Result<Option<(u32, Header)>, WalError> {
     let mut bytes = Vec::with_capacity(HEADER_BYTES);
     disk()
@@ -85,7 +87,7 @@ pub(super) fn read(file: &Path, known: &RangeInclusive<u32>) -> Result<Option<(u
     }
 }
 
-/// Checks that an intact header is the one which belongs here.
+/// Checks that an intact header has this node's `identity`, and the `number` in its file's name.
 pub(super) fn check(
     file: PathBuf,
     header: Header,
@@ -107,15 +109,16 @@ pub(super) fn check(
             found: header.segment,
         });
     }
-    // The records before them say where the other segments have to begin.
+    // The first segment must begin at lsn 1. For any other, the records before it determine where it must
+    // begin.
     if number == 1 && header.first_lsn != Lsn(1) {
         return Err(WalError::damaged_header(file));
     }
     Ok(header)
 }
 
-/// A segment without a header must have no record. If it has one, its header had been synced and is damaged
-/// now.
+/// Checks that a segment without a header has no record. If it has a record, its header had been synced and
+/// is now damaged.
 pub(super) fn check_headerless(directory: &Directory, number: u64, last_lsn: Lsn) -> Result<(), WalError> {
     let file = directory.segment_path(number);
     let content = disk().read(&file).map_err(WalError::io("read", &file))?;

@@ -68,8 +68,8 @@
 //! The rule: an invalid record `x` is damage if a later segment has a header, or if a valid record after it
 //! has `synced_through >= x`. Otherwise it is a torn tail, and everything from `x` on is cut.
 //!
-//! No record follows the last group. So a log that rests for 50 ms, or stops, writes a *seal* behind it, which says
-//! the same as a record would. The next group replaces it.
+//! No record follows the last group. So a log that is idle for 50 ms, or stops, writes a *seal* after that
+//! group. Like a later record, the seal proves that the group was synced. The next group replaces the seal.
 //!
 //! # Limits
 //! - Damage to a group that was synced just before a crash, and not sealed, looks like a torn tail. It is cut, and

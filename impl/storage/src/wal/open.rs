@@ -60,8 +60,8 @@ impl Wal {
         Box::new(Arc::clone(&self.directory))
     }
 
-    /// The first half of [`Wal::open`]: reads the whole log and changes nothing. For a caller that has more
-    /// to check before a torn tail is cut. The directory is locked from here on.
+    /// The first half of [`Wal::open`]: reads the whole log and changes nothing. Use it if more must be
+    /// checked before a torn tail is cut. The directory is locked from here on.
     ///
     /// # Errors
     /// As [`Wal::open`].

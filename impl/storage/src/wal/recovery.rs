@@ -30,17 +30,17 @@ pub struct RecoveryReport {
 
 /// The end of the log that a crash left incomplete, and that recovery cut.
 ///
-/// None of its records had been reported as synced, so there is nothing to do, with one exception: damage to
-/// a group that was synced just before a crash looks the same. So log it.
+/// None of the cut records had been reported as synced, so there is nothing to do, with one exception: damage
+/// to a group that was synced just before a crash looks the same. So the caller should log a torn tail.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TornTail {
-    /// The segment that it was cut from.
+    /// The file of the segment from which the tail was cut.
     pub file: PathBuf,
-    /// Where it began, in bytes from the beginning of the file.
+    /// Where the tail began, in bytes from the beginning of the file.
     pub offset: u64,
     /// How many bytes were cut: from `offset` to the last byte that was not zero.
     pub bytes: u64,
-    /// How many intact records were among them. They are cut because one before them is lost.
+    /// How many intact records the tail had. They are cut because a record before them is lost.
     pub intact_records: u64,
 }
 
@@ -62,7 +62,7 @@ pub(super) struct Tail {
     pub number: u64,
     /// The bytes of the file, up to the end of the last valid record.
     pub kept: Vec<u8>,
-    /// Of its format.
+    /// The segment's format version.
     pub version: u32,
     /// The size of the file as it was read.
     pub file_bytes: usize,
@@ -144,7 +144,8 @@ pub(super) fn scan(
     })
 }
 
-/// The number and the file of each segment in `dir` that gets no more records. The log may be open.
+/// Returns the number and the file of each closed segment in `dir`, which gets no more records. Safe to call
+/// while the log is open.
 pub(crate) fn closed_segments(dir: &Path) -> Result<Vec<(u64, PathBuf)>, WalError> {
     let (mut numbers, newest) = list_segments(dir)?;
     numbers.retain(|number| newest.is_some_and(|newest| *number < newest.number));
@@ -172,7 +173,7 @@ pub(crate) fn verify_closed(dir: &Path, number: u64, identity: Identity) -> Resu
 
 /// The valid records at the beginning of a segment.
 struct ValidPrefix {
-    /// Where the last of them ends.
+    /// The offset at which the last valid record ends.
     end: usize,
     last_lsn: Lsn,
 }
@@ -194,7 +195,8 @@ fn replay_segment(
         else {
             return Ok(prefix);
         };
-        // The rest of a synced block is never written again.
+        // The padding before the record must be zero, because the rest of a synced block is never written
+        // again.
         if !is_zero(&content[prefix.end..at]) {
             return Err(damaged_record(file.to_owned(), &prefix));
         }
@@ -210,8 +212,8 @@ fn replay_segment(
     }
 }
 
-/// A segment with a successor was synced to its end, so its records must reach up to the successor's first
-/// one.
+/// Checks that a segment's records end just before the first lsn of its `successor`. They must, because a
+/// segment with a successor was synced to its end.
 fn check_complete(
     dir: &Path,
     file: PathBuf,

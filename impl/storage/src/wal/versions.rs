@@ -1,4 +1,4 @@
-//! Logs and programs of different versions.
+//! Compatibility between logs and programs of different releases.
 
 use std::path::Path;
 
@@ -8,13 +8,14 @@ use super::format::{HEADER_BYTES, Header, Identity, Layout, Lsn, VERSION, VERSIO
 use super::{ScannedLog, Wal, headers, newest, recovery};
 use crate::disk::{directory, disk};
 
-/// The number of the fence: a file that is named like a segment, and has only a header of a later version. 0.1.0
-/// reads it first, and refuses the log. Later programs continue it in their format.
+/// The segment number of the fence. The fence is a file that is named like a segment, and holds only a header
+/// of a later format. Release 0.1.0 reads it first, and refuses the log. Later releases continue a fenced log
+/// in their own format.
 pub(super) const FENCE: u64 = 0;
 
 impl Wal {
-    /// Keeps 0.1.0 from opening the log in `dir`, for good. The log may be open: from its next group on, it has
-    /// the format of today.
+    /// Keeps release 0.1.0 from opening the log in `dir`, for good. The log may be open: it uses the current
+    /// format from its next group on.
     pub fn fence(dir: &Path, identity: Identity) -> Result<(), WalError> {
         let header = Header {
             segment: FENCE,
@@ -25,10 +26,11 @@ impl Wal {
         directory::replace_file(&file, &header.encode_as(VERSION)).map_err(WalError::io("write", &file))
     }
 
-    /// Whether `dir` has a log, and [`Wal::open`] would not begin a new one. It changes and locks nothing.
+    /// Whether `dir` has a log, so that [`Wal::open`] would not begin a new one. This changes and locks
+    /// nothing.
     ///
     /// # Errors
-    /// `UnknownVersion` if the first one is of another format. Damage is left to [`Wal::open`].
+    /// `UnknownVersion` if the first segment has another format. Damage is left to [`Wal::open`].
     pub fn exists(dir: &Path) -> Result<bool, WalError> {
         // If the folder exists but cannot be listed, fail instead of reporting that there is no log.
         let numbers = if directory::exists(dir) {
@@ -47,8 +49,9 @@ impl Wal {
         }
     }
 
-    /// Reads a log of format 1 as [`Wal::scan`] reads one of today, and changes nothing. The segments of the two differ
-    /// only in that number. Returns the log's identity, and a lock that lasts until it is dropped.
+    /// Reads a log of format 1 as [`Wal::scan`] reads a current one, and changes nothing. The segments of the
+    /// two formats differ only in their version number. Returns the log's identity, and a lock that lasts
+    /// until it is dropped.
     ///
     /// # Errors
     /// As [`Wal::open`].

@@ -13,14 +13,16 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::Duration;
 
-/// Begins the name of a correction that rests on the table's content.
+/// The name prefix of a correction that was proven from the table's content.
 const PROVEN: &str = "proven";
-/// Begins the name that 0.7.0 reads. That release also saves it for damaged tables, so it proves nothing.
-const OF_0_7_0: &str = "checksum";
+/// The name prefix that release 0.7.0 reads. That release also saves such a file for damaged tables, so the
+/// file proves nothing.
+const PREFIX_OF_0_7_0: &str = "checksum";
 
-/// The corrections that a full disk has kept this process from saving. Without them, an intact table could make the node suspect.
+/// The corrections that this process could not save because the disk was full. Without them, an intact table
+/// could make the node suspect.
 static UNSAVED: Mutex<Vec<Correction>> = Mutex::new(Vec::new());
-/// How soon such a correction gets another try.
+/// The pause between two attempts to save a correction.
 const RETRY_AFTER: Duration = Duration::from_millis(100);
 
 /// Says that the table with the checksum `listed` in the manifest is intact if its file has the checksum `actual`.
@@ -44,30 +46,31 @@ impl Correction {
     }
 
     pub(super) fn is_known_to_0_7_0(&self) -> io::Result<bool> {
-        fs::exists(self.path(OF_0_7_0))
+        fs::exists(self.path(PREFIX_OF_0_7_0))
     }
 
-    /// Saves it, or else keeps trying in the background. The caller must hold the lock of the data directory.
+    /// Saves the correction. If that fails, returns the error and keeps trying in the background. The caller
+    /// must hold the lock of the data directory.
     pub fn save(&self) -> io::Result<()> {
         self.write().inspect_err(|_| {
             let (mut unsaved, correction) = (UNSAVED.lock(), self.clone());
             if !unsaved.contains(self) {
                 unsaved.push(self.clone());
-                let _ = thread::Builder::new().spawn(move || correction.write_at_last());
+                let _ = thread::Builder::new().spawn(move || correction.retry_until_saved());
             }
         })
     }
 
-    fn write_at_last(&self) {
+    fn retry_until_saved(&self) {
         while self.write().is_err() && self.dir.exists() {
             thread::sleep(RETRY_AFTER);
         }
         UNSAVED.lock().retain(|other| other != self);
     }
 
-    /// Writes both names, so that the node can go back to 0.7.0.
+    /// Creates a file under each of the two prefixes, so that the node can be downgraded to 0.7.0.
     fn write(&self) -> io::Result<()> {
-        File::create(self.path(OF_0_7_0))?;
+        File::create(self.path(PREFIX_OF_0_7_0))?;
         File::create(self.path(PROVEN))?;
         directory::sync_name(&self.path(PROVEN))
     }
@@ -77,12 +80,13 @@ fn name(kind: &str, listed: u128, actual: u128) -> String {
     format!("{kind}-{listed:032x}-is-{actual:032x}")
 }
 
-/// The listed checksum in the name of a `file`, if that is exactly the name of a correction.
+/// Returns the `listed` checksum from the name of a correction, or `None` if `file` is not exactly such a
+/// name.
 fn listed_in(file: &str) -> Option<u128> {
     let (kind, checksums) = file.split_once('-')?;
     let (listed, actual) = checksums.split_once("-is-")?;
     let [listed, actual] = [listed, actual].map(|digits| u128::from_str_radix(digits, 16).ok());
-    ([PROVEN, OF_0_7_0].contains(&kind) && file == name(kind, listed?, actual?)).then_some(listed?)
+    ([PROVEN, PREFIX_OF_0_7_0].contains(&kind) && file == name(kind, listed?, actual?)).then_some(listed?)
 }
 
 /// The corrections in `dir` whose tables are no longer in the `tree`.

@@ -14,24 +14,25 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
-/// A range is remembered if a read has stepped over so many removed rows in it. A jump costs about as much.
+/// A range is remembered once a read has stepped over this many removed rows in it. A jump costs about as
+/// much as those steps.
 pub(super) const REMOVED_MIN: usize = 256;
 
 #[derive(Clone)]
 pub(super) struct DeadRange {
     pub keys: Range<Slice>,
-    /// The id of the version in which a read has found no key there.
+    /// The id of the version in which a read found no live key in the range.
     pub version: u64,
     /// The ids of that version's tables that reach into the range.
     pub tables: Arc<[u64]>,
 }
 
-/// All versions of a tree share this.
+/// The known dead ranges of a tree. All versions of the tree share them.
 #[derive(Default)]
 pub(super) struct DeadRanges {
-    /// By their ends. They do not overlap.
+    /// The ranges, keyed by their ends. They do not overlap.
     ranges: Mutex<BTreeMap<Slice, DeadRange>>,
-    /// The tables with lower ids have been searched for dead ranges.
+    /// All tables with a lower id than this have been searched for dead ranges.
     pub next_table: AtomicU64,
 }
 

@@ -1,4 +1,5 @@
-//! Tells damage from other errors. Damage has the kind `InvalidData`, and names its file.
+//! Distinguishes damage from other errors. An error for damage has the kind `InvalidData`, and names the
+//! file.
 
 use crate::disk::tree::UnreadableTable;
 use lsm_tree::Table;
@@ -10,11 +11,11 @@ use std::{fs, io};
 
 /// Whether a read error means that the file is lost or damaged. Other errors may be transient.
 pub(super) fn is_damage(error: &io::Error) -> bool {
-    matches!(error.kind(), NotFound | IsADirectory | NotADirectory) || is_of_content(error)
+    matches!(error.kind(), NotFound | IsADirectory | NotADirectory) || is_caused_by_content(error)
 }
 
-/// Whether the bytes that were read have caused `error`, and not the operating system.
-pub(crate) fn is_of_content(error: &io::Error) -> bool {
+/// Whether `error` was caused by the bytes that were read, and not by the operating system.
+pub(crate) fn is_caused_by_content(error: &io::Error) -> bool {
     let is_of_system =
         error.raw_os_error().is_some() || unreadable_table(error).is_some_and(|it| it.errno.is_some());
     matches!(error.kind(), InvalidData | InvalidInput | UnexpectedEof) && !is_of_system
@@ -69,15 +70,17 @@ fn has_all_rows(table: &Table) -> bool {
     fs::metadata(&*table.path).is_ok_and(|file| file.len() >= table.metadata.file_size)
 }
 
-/// Names the table `id` in the `error` of a read. Only damage asks for a rebuild: any other error may pass.
+/// Wraps the `error` of a read so that it names the table `id`. Only damage gets the kind `InvalidData`,
+/// which calls for a rebuild, because any other error may be transient.
 pub fn read_error(id: u64, path: &Path, error: io::Error) -> io::Error {
     let kind = match error.kind() {
-        _ if is_of_content(&error) => InvalidData,
-        // To the store, this kind means a file of a later program.
+        _ if is_caused_by_content(&error) => InvalidData,
+        // The store would take this kind to mean that a later release wrote the file.
         io::ErrorKind::Unsupported => io::ErrorKind::Other,
         kind => kind,
     };
-    let (path, errno) = (path.to_owned(), error.raw_os_error());
+    let path = path.to_owned();
+    let errno = error.raw_os_error();
     let is_stale = false;
     io::Error::new(
         kind,
@@ -90,7 +93,7 @@ pub fn read_error(id: u64, path: &Path, error: io::Error) -> io::Error {
     )
 }
 
-/// The error of a verification that has found valid blocks under a wrong checksum in the table `id`.
+/// Returns the error for a stale table: the table `id` has valid blocks, but a wrong checksum.
 pub fn stale_error(id: u64, path: &Path) -> io::Error {
     let stale = UnreadableTable {
         id,
@@ -112,8 +115,9 @@ pub(super) fn ensure(is_intact: bool) -> io::Result<()> {
 
 pub(super) fn io_error(error: lsm_tree::Error) -> io::Error {
     match error {
-        // A damaged offset points behind the end of its file.
-        lsm_tree::Error::Io(error) if error.kind() == InvalidData || !is_of_content(&error) => error,
+        // Pass on errors of the operating system. An unexpected end of file is damage: a damaged offset
+        // points past the end.
+        lsm_tree::Error::Io(error) if error.kind() == InvalidData || !is_caused_by_content(&error) => error,
         damage => io::Error::new(InvalidData, damage),
     }
 }

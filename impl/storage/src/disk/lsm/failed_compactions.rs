@@ -13,14 +13,14 @@ use std::sync::Arc;
 use std::{fs, io};
 
 impl LsmTree {
-    /// Whether a change that has failed may have begun to write the next manifest.
+    /// Whether the next manifest may exist, because a failed change has begun to write it.
     pub(super) fn may_have_new_manifest(&self) -> bool {
         let next = format!("v{}", self.tree.current_version().id() + 1);
         fs::exists(self.tree.tree_config().path.join(next)).unwrap_or(true)
     }
 
-    /// Removes what a failed compaction has written, from the table `first_result` on, and looks for the cause.
-    /// Fails if that is a damaged table, which `lsm-tree` does not name.
+    /// Removes the tables that a failed compaction has written, from the id `first_result` on. Then looks for
+    /// a damaged table, because `lsm-tree` does not name the cause of the failure. Fails if it finds one.
     pub(super) fn give_up_compaction(&self, first_result: u64, error: &io::Error) -> io::Result<()> {
         tracing::warn!(%error, "a compaction has failed, and has changed nothing");
         let no_flush = self.writing.write();
@@ -41,14 +41,15 @@ impl LsmTree {
         damage.map_or(Ok(()), Err)
     }
 
-    /// Whether the usual strategy cannot be used. It also expects that each level but the first is one sorted run.
+    /// Whether the usual compaction strategy cannot be used: a table is damaged, or a level other than level
+    /// 0 has several sorted runs, which that strategy does not expect.
     pub(super) fn is_impaired(&self) -> bool {
         let version = self.tree.current_version();
         self.damaged.lock().is_some() || version.iter_levels().skip(1).any(|level| level.run_count() > 1)
     }
 
-    /// The level of the table that a compaction could not read. This reads that table, and forgets it if the fault has
-    /// passed. The caller holds `compacting`.
+    /// Returns the level of the table that a compaction could not read. Reads that table again, and forgets
+    /// it if the fault is gone. The caller holds `compacting`.
     pub(super) fn damaged_level(&self) -> Option<usize> {
         let mut damaged = self.damaged.lock();
         let is_still_damaged = |table: &Table| Some(table.id()) == *damaged && damage_in(table).is_some();
@@ -78,7 +79,8 @@ impl LsmTree {
             return Ok(());
         };
         let strategy: Arc<dyn CompactionStrategy> = match damaged_level {
-            // Only a level that has tables keeps overlapping ones apart.
+            // Move to the next non-empty level: only a level that has tables keeps overlapping tables in
+            // separate runs.
             0 => Arc::new(MoveDown(0, next)),
             1 => return Ok(()),
             level if level == usize::from(next) => Arc::new(PullDown(0, next - 1)),
@@ -88,7 +90,7 @@ impl LsmTree {
     }
 }
 
-/// Reads `table` as a compaction does.
+/// Reads `table` as a compaction does, and returns the first error.
 fn damage_in(table: &Table) -> Option<io::Error> {
     let read = table
         .scan()

@@ -13,7 +13,7 @@ use std::io::{self, ErrorKind::InvalidData};
 use std::path::{Path, PathBuf};
 use xxhash_rust::xxh3::xxh3_128;
 
-/// Whether `dir` is a store from before 0.1.0.
+/// Whether `dir` holds a store from before 0.1.0, which had a journal.
 pub(super) fn has_journal(dir: &Path) -> bool {
     dir.join("version").exists() && !dir.join("current").exists()
 }

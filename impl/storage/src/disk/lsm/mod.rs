@@ -1,7 +1,7 @@
 //! The LSM tree of the store: sorted tables on the disk, kept by the crate `lsm-tree`.
 //!
-//! It has no journal, because the node's log has every entry that the tables lack. It has no memtable and no
-//! threads either, because the store has its own. Each write adds tables, and is atomic and durable.
+//! The tree has no journal, because the node's log has every entry that the tables lack. It has no memtable
+//! and no threads either, because the store has its own. Each write adds tables, and is atomic and durable.
 //!
 //! `version.rs` reads the tables of one moment, and `read_only.rs` those of a stopped node. `files.rs` checks that
 //! no file is missing or damaged, with `manifest.rs`, `table_file.rs` and `short_writes.rs`. `new_tables.rs` reads
@@ -48,7 +48,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::{io, mem};
 use version::LsmVersion;
 
-/// How much memory keeps the blocks that were read last.
+/// The size of the cache of recently read blocks.
 const CACHE_BYTES: u64 = 32 << 20;
 
 /// How many files stay open for reading.
@@ -57,36 +57,40 @@ const OPEN_FILES_MAX: usize = 128;
 /// How many new tables are merged into the first level at once. That level has as many tables.
 const NEW_TABLES: u8 = 8;
 
-/// How many new tables there may be, if the further ones are [small bursts of removals](is_burst_of_removals).
+/// The limit on new tables if those beyond [`NEW_TABLES`] are [small bursts of
+/// removals](is_burst_of_removals).
 const NEW_TABLES_WITH_BURSTS: u8 = 20;
 
 /// The size of the tables that a compaction writes.
 const TABLE_BYTES: u64 = 24 << 20;
 
-/// How much the first level holds.
+/// The capacity of the first level.
 const FIRST_LEVEL_BYTES: u64 = NEW_TABLES as u64 * TABLE_BYTES;
 
-/// The manifest counts the runs of a level in one byte. This leaves room for writes that are under way.
-/// While compactions keep failing, each flush adds a run. With this many runs the store can flush no more,
-/// and the node exits.
+/// The limit on sorted runs. The manifest counts the runs of a level in one byte, and this limit leaves room
+/// for writes that are under way. While compactions keep failing, each flush adds a run. At this limit the
+/// store can flush no more, and the node exits.
 const RUNS_MAX: usize = 240;
 
-/// A compaction may drop all that was overwritten: a reader's [`Version`] keeps its own tables.
+/// The sequence number that lets a compaction drop all overwritten rows. That is safe because a reader's
+/// [`Version`] keeps its own tables.
 const NO_READERS: SeqNo = SeqNo::MAX;
 
 pub(super) struct LsmTree {
     tree: AnyTree,
-    /// Numbers the writes. Of two rows with the same key, the one with the higher number counts.
+    /// Numbers the writes. If two rows have the same key, the one with the higher number wins.
     writes: SequenceNumberCounter,
-    /// What readers get. The crate locks its own list of tables while it syncs files, and they must not wait for that.
+    /// The version that readers get. `lsm-tree` locks its own list of tables while it syncs files, and
+    /// readers must not wait for that.
     version: Mutex<LsmVersion>,
-    /// Former versions that somebody may still read. The last holder of a table removes its file, which takes too long
-    /// for a partition worker. This is locked while `version` is renewed, so that it never goes back.
+    /// Former versions that may still have readers. They are kept here because the last holder of a table
+    /// removes its file, which takes too long for a partition worker. This mutex is held while `version` is
+    /// renewed, so that `version` never goes back.
     former: Mutex<Vec<LsmVersion>>,
     compacting: Mutex<()>,
     /// During a compaction, each table that it may read, by id. Their files stay until its results are checked.
     mergeable: Mutex<Option<BTreeMap<u64, Table>>>,
-    /// Shared by the writes whose tables the manifest does not list yet.
+    /// Each write holds a read lock until the manifest lists its tables.
     writing: RwLock<()>,
     /// The newest table that a compaction could not read.
     damaged: Mutex<Option<u64>>,
@@ -139,9 +143,10 @@ impl LsmTree {
         })
     }
 
-    /// Whether the new tables may wait although there are enough of them, because merging every few small ones would rewrite the
-    /// first level again and again. Those of a snapshot have no keys in common, so they make reads no slower. And scans jump over
-    /// the bursts of removals.
+    /// Whether to postpone a compaction although there are enough new tables, because they are small. Merging
+    /// every few small tables would rewrite the first level again and again. The delay costs little: the
+    /// tables of a snapshot have no keys in common, so they do not slow reads down, and scans jump over
+    /// bursts of removals.
     fn gathers_small_tables(&self) -> bool {
         let version = self.tree.current_version();
         let new = version.l0();
@@ -152,7 +157,8 @@ impl LsmTree {
             && new.size() < FIRST_LEVEL_BYTES
     }
 
-    /// After a failed write of the manifest nobody knows which one the disk has, and another attempt could overwrite that.
+    /// Fails if an earlier write of the manifest has failed. It is then unknown which manifest the disk has,
+    /// and another attempt could overwrite that one.
     fn ensure_known_manifest(&self) -> io::Result<()> {
         if self.has_failed.load(Ordering::Acquire) {
             return Err(io::Error::other("an earlier write has failed"));
@@ -160,7 +166,7 @@ impl LsmTree {
         Ok(())
     }
 
-    /// Changes the list of tables, and shows it to readers.
+    /// Runs a `change` of the list of tables, and publishes the new version to readers.
     fn change(&self, change: impl FnOnce() -> lsm_tree::Result<()>) -> io::Result<()> {
         self.ensure_known_manifest()?;
         self.remove_leftovers()?;
@@ -264,7 +270,8 @@ impl Tree for LsmTree {
     fn write(&self, rows: &mut dyn Iterator<Item = Write>) -> io::Result<()> {
         self.remove_leftovers()?;
         let _writing = self.writing.read();
-        let (number, mut last) = (self.writes.next(), Slice::empty());
+        let number = self.writes.next();
+        let mut last = Slice::empty();
         let mut written = Digest::default();
         let rows = rows.map(|row| {
             let (key, row) = row?;
@@ -321,14 +328,14 @@ impl Tree for LsmTree {
             .lock()
             .extract_if(.., |version| !version.is_shared())
             .collect();
-        // Writes do not wait for this.
+        // Remove the files after releasing the lock, so that writes do not wait for the removal.
         drop(unused);
         !self.former.lock().is_empty()
     }
 }
 
-/// Converts an error of a flush. Its new tables are in no manifest, and the log has their rows, so no error in them asks for a
-/// rebuild.
+/// Converts an error of a flush, so that damage in the new tables does not call for a rebuild. No manifest
+/// lists those tables, and the log still has their rows.
 fn in_new_table(error: lsm_tree::Error) -> io::Error {
     let error = io_error(error);
     if error.kind() == InvalidData && unreadable_table(&error).is_none() {

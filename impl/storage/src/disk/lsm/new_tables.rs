@@ -1,5 +1,5 @@
-//! Reads new tables back. One with a [wrong checksum](super::short_writes) is intact only if it has exactly the rows
-//! that it was written from.
+//! Reads new tables back to verify them. A table with a [wrong checksum](super::short_writes) is intact only
+//! if it has exactly the rows that it was written from.
 //!
 //! A flush then gives the manifest the right checksum. A compaction cannot, because `lsm-tree` writes that manifest
 //! itself. It saves a [`Correction`] instead.
@@ -73,7 +73,7 @@ pub(super) fn check_on_disk(table: &Table) -> io::Result<()> {
         let checksum = Uncached::open(&table.path).and_then(checksum_of);
         checksum.inspect_err(|error| leave_to_scrub(table, error)).ok()
     };
-    // One read may have gone wrong by itself.
+    // A single read may be faulty, so fail only if a second read finds the same wrong checksum.
     match read().filter(|found| *found != table.checksum().into_u128()) {
         Some(found) if read() == Some(found) => Err(io::Error::other(
             "the disk does not hold a new table as it was written. Check the disk, and start the node again",
@@ -82,11 +82,11 @@ pub(super) fn check_on_disk(table: &Table) -> io::Result<()> {
     }
 }
 
-/// What a compaction has read and written.
+/// The tables that a compaction has read and written.
 pub(super) struct Merged {
     pub sources: Vec<Table>,
     pub results: Vec<Table>,
-    /// The last level keeps no marks of removed keys.
+    /// Whether the results are in the last level, which keeps no tombstones.
     pub is_last_level: bool,
 }
 
@@ -103,9 +103,10 @@ impl Merged {
         Ok(())
     }
 
-    /// Fails if the compaction has copied stale sectors, or if the disk has lost a write of it.
+    /// Fails if the compaction has copied stale sectors, or if the disk has lost one of the compaction's
+    /// writes.
     pub(super) fn find_stale_table(&self) -> io::Result<()> {
-        // The page cache has what the compaction has read.
+        // Check the sources in the page cache first, because it holds the bytes that the compaction has read.
         let doubtful_sources = self.sources.iter().filter(|table| has_wrong_checksum(table));
         doubtful_sources.chain(&self.results).try_for_each(stale::find)
     }
@@ -130,7 +131,8 @@ impl Merged {
     }
 }
 
-/// This is cheap, because a table that was just written or merged is still in the page cache.
+/// Whether the file of `table` differs from its listed checksum. The check is cheap, because a table that was
+/// just written or merged is still in the page cache.
 fn has_wrong_checksum(table: &Table) -> bool {
     File::open(&*table.path)
         .and_then(|file| checksum_of(BufReader::with_capacity(64 << 10, file)))
@@ -147,7 +149,7 @@ fn compare(tables: &[Table], expected: &Digest) -> io::Result<Vec<u128>> {
     let mut found = Digest::default();
     let mut checksums = Vec::new();
     for table in tables {
-        // The id is from the metadata, which also has the range of keys.
+        // Check the table's metadata, which holds both its id and its range of keys.
         ensure(table.path.ends_with(table.id().to_string()))?;
         let content = fs::read(&*table.path)?;
         check_blocks(&content)?;

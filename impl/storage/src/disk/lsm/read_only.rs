@@ -61,18 +61,20 @@ pub(crate) struct DamagedTree {
     gaps: Vec<Gap>,
 }
 
-/// How sure it is that rows are those that were written, from the best to the worst.
+/// How certain it is that the rows that are read are the rows that were written. The variants go from best to
+/// worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Trust {
-    /// Their tables are intact.
+    /// The tables with these rows are intact.
     Verified,
-    /// Their own blocks are valid, but another block of a table is damaged. So its checksum cannot reveal stale blocks.
+    /// The rows' own blocks are valid, but another block of one of their tables is damaged. So that table's
+    /// checksum cannot reveal stale blocks.
     BesideDamage,
     /// A table has valid blocks under a wrong checksum. It has had many short writes, or some blocks are stale.
     Unproven,
 }
 
-/// The keys that a lost or damaged table may have held: all between its readable neighbours in the run.
+/// The keys that a lost or damaged table may have held: all keys between its readable neighbours in the run.
 struct Gap {
     table: PathBuf,
     /// `None` if the table is lost.
@@ -84,9 +86,11 @@ struct Gap {
 impl DamagedTree {
     pub(crate) fn open(dir: &Path) -> io::Result<DamagedTree> {
         let open = opener();
-        let (mut runs, mut gaps) = (Vec::new(), Vec::new());
+        let mut runs = Vec::new();
+        let mut gaps = Vec::new();
         for listed in Manifest::read(dir)?.runs {
-            let (mut run, mut harmed) = (Vec::new(), Vec::new());
+            let mut run = Vec::new();
+            let mut harmed = Vec::new();
             for table in listed {
                 let place = run.len();
                 let trust = match open(&table).and_then(|opened| Ok((opened, trust_in(&table)?))) {
@@ -120,7 +124,8 @@ impl DamagedTree {
         Ok(DamagedTree { readable, gaps })
     }
 
-    /// The rows from the key `from` on, and before `end`.
+    /// Returns the rows with keys in `from..end`, and how far they can be trusted. Fails if a lost table may
+    /// have held such a key.
     pub(crate) fn range(&self, from: &[u8], end: &[u8]) -> io::Result<(Rows, Trust)> {
         let overlaps = |gap: &&Gap| {
             gap.after.as_deref().is_none_or(|after| after < end)
@@ -137,8 +142,8 @@ impl DamagedTree {
     }
 }
 
-/// Fails for a table that may be of another store. A table with a damaged block passes, because each read verifies the
-/// blocks that it uses.
+/// Returns how far the rows of `table` can be trusted. Fails if the table may belong to another store. A
+/// table with a damaged block passes, because each read verifies the blocks that it uses.
 fn trust_in(table: &TableFile) -> io::Result<Trust> {
     match files::verify(table) {
         Ok(Some(mismatch)) if mismatch.prove().is_none() => {

@@ -11,12 +11,15 @@ pub(super) struct Reading {
     rows: Rows,
     /// The keys after that piece.
     rest: Range<Slice>,
-    /// Where the stretch without a key began that the read is in, and how many removed rows it has met there.
+    /// The start of the current stretch without live keys. `removed` counts the removed rows that the read
+    /// has met in it.
     dead_from: Option<Slice>,
     removed: usize,
-    /// After an error, rows may be missing that are not removed.
+    /// Whether the read has met an error. It may then have missed live rows, so it records no more dead
+    /// ranges.
     has_failed: bool,
-    /// Dropped after `rows`. So the reader is not the last holder of a table, and does not have to remove its file.
+    /// This field is dropped after `rows`. So the reader is not the last holder of a table, and does not have
+    /// to remove the table's file.
     version: LsmVersion,
 }
 
@@ -41,7 +44,8 @@ impl Reading {
         };
         let dead = dead.filter(|dead| self.version.may_skip(dead));
         if dead.is_some() {
-            // So a dead range that grows stays one range.
+            // Include the skipped range in the current stretch, so that a dead range that grows stays one
+            // range.
             self.dead_from.get_or_insert_with(|| start.clone());
         }
         self.rest.start = piece_end.clone();
@@ -49,7 +53,8 @@ impl Reading {
         self.rows = self.version.rows(&(start..piece_end), skipped);
     }
 
-    /// The stretch without a key ends before `end`.
+    /// Ends the current stretch without live keys before `end`. Records the stretch as a dead range if it is
+    /// long enough.
     fn end_stretch(&mut self, end: &Slice) {
         let is_long = mem::take(&mut self.removed) >= REMOVED_MIN;
         if let Some(start) = self.dead_from.take().filter(|_| is_long && !self.has_failed) {

@@ -16,23 +16,28 @@ use std::io::ErrorKind::InvalidData;
 use std::os::unix::fs::FileExt;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-/// Four times the usual size of a block, so that even a small tree is not read in full.
+/// The smallest distance between sampled rows, in bytes. It is four times the usual size of a block, so that
+/// even a small tree is not read in full.
 const STRIDE_MIN: u64 = 16 << 10;
 
-/// A block ends with the row that fills its 4 KiB. So a block of this size is mostly its last row, whose key is in the index.
+/// The size from which a block is sampled without reading its rows. A block ends with the row that fills its
+/// 4 KiB. So a block of this size consists mostly of its last row, whose key is in the index.
 const LARGE_BLOCK_BYTES: u32 = 16 << 10;
 
-/// Makes `sample` one of these `tables`, which come newest first. Returns whether any of them was new to it.
+/// Updates `sample` to cover exactly these `tables`, which come newest first. Returns whether any table was
+/// newly sampled.
 pub(super) fn update(sample: &mut Sample, tables: &[&Table]) -> io::Result<bool> {
     let bytes: u64 = tables.iter().map(|table| table.metadata.file_size).sum();
     let stride = (bytes / Sample::ROWS).max(STRIDE_MIN);
     let listed = BTreeSet::from_iter(tables.iter().map(|table| table.id()));
-    // If the tree has shrunk, an old table needs more rows.
+    // Drop the samples of removed tables. Also drop those that are too sparse now because the tree has
+    // shrunk.
     sample
         .0
         .retain(|id, drawn| listed.contains(id) && drawn.stride <= 2 * stride);
 
-    let (mut newer, mut newer_and_new) = (Vec::new(), Vec::new());
+    let mut newer = Vec::new();
+    let mut newer_and_new = Vec::new();
     for table in tables.iter().copied() {
         let drawn = match sample.0.entry(table.id()) {
             Entry::Occupied(entry) => entry.into_mut(),
@@ -110,7 +115,7 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    /// Each block of rows with its last key, in order.
+    /// Returns each data block with its last key, in order.
     fn data_blocks(&self) -> io::Result<Vec<(BlockHandle, Slice)>> {
         let top = self.index(self.table.regions.tli)?;
         if self.table.regions.index.is_none() {
@@ -123,7 +128,7 @@ impl Reader<'_> {
         Ok(blocks)
     }
 
-    /// The blocks that one block of the index lists.
+    /// Returns the blocks that one index block lists, each with its last key.
     fn index(&self, handle: BlockHandle) -> io::Result<Vec<(BlockHandle, Slice)>> {
         let index = IndexBlock::new(self.block(handle, BlockType::Index)?);
         let listed = index.iter().map(|item| {

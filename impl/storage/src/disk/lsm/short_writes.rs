@@ -23,14 +23,16 @@ use std::io::{self, ErrorKind, Read};
 use std::ops::Range;
 use xxhash_rust::xxh3::{Xxh3Default, xxh3_128};
 
-/// Smaller writes go to the library's buffer, which takes them whole.
+/// The smallest write that can be short. Smaller writes go to the buffer of `lsm-tree`, which takes them
+/// whole.
 const UNBUFFERED_BYTES_MIN: usize = u16::MAX as usize;
 /// A short write ends at a page boundary of the file.
 const PAGE_BYTES: usize = 4096;
 /// How many bytes the search for several short writes in one table may hash. The search for one is always complete.
 const SEARCH_BYTES_MAX: u64 = 4 << 30;
 
-/// A table with valid blocks under a wrong checksum. If it is damaged, no read notices that.
+/// A table that has valid blocks, but a wrong checksum. If such a table is damaged, no read notices the
+/// damage.
 #[derive(Debug)]
 pub struct Mismatch {
     table: TableFile,
@@ -41,7 +43,8 @@ pub struct Mismatch {
 }
 
 impl Mismatch {
-    /// Examines a `table` whose file has the wrong checksum `actual`. `None` if it was proven intact before.
+    /// Examines a `table` whose file has the wrong checksum `actual`. Returns `None` if the table was proven
+    /// intact before.
     ///
     /// # Errors
     /// `InvalidData` if a block is damaged. `ResourceBusy` if a running compaction may still prove the table intact.
@@ -96,7 +99,8 @@ fn reproduces(table: &TableFile, content: &[u8], writes: &[Range<usize>]) -> boo
         table.path().display()
     );
     let tails = |write: &Range<usize>| {
-        let (first_cut, end) = ((write.start + 1).next_multiple_of(PAGE_BYTES), write.end);
+        let first_cut = (write.start + 1).next_multiple_of(PAGE_BYTES);
+        let end = write.end;
         (first_cut..end).step_by(PAGE_BYTES).map(move |cut| cut..end)
     };
     let tails = Vec::from_iter(writes.iter().flat_map(tails));

@@ -1,10 +1,11 @@
 //! Keeps stale sectors from spreading.
 //!
-//! `lsm-tree` does not bind a block to its table and place, so a block of an earlier table passes every read. Only the
-//! checksum of the whole file shows it. So a table is verified whenever its rows are about to get new checksums: in a
-//! snapshot, in a backup, and in a compaction. A new table is also read back from the disk, which shows a lost write.
+//! `lsm-tree` does not bind a block to its table and offset, so a block of an earlier table passes every
+//! read. Only the checksum of the whole file reveals such a block. So a table is verified whenever its rows
+//! are about to get new checksums: in a snapshot, in a backup, and in a compaction. A new table is also read
+//! back from the disk, which reveals a lost write.
 
-use super::error::{is_of_content, read_error, stale_error, unreadable_table};
+use super::error::{is_caused_by_content, read_error, stale_error, unreadable_table};
 use super::files;
 use super::table_file::TableFile;
 use lsm_tree::Table;
@@ -15,8 +16,9 @@ use std::os::unix::fs::MetadataExt;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
-/// For how long snapshots rely on one verification. The partitions share their newest tables, and a page that has come too
-/// late for its reader must be quick the next time.
+/// How long snapshots rely on one verification of a table. The result is reused because the partitions share
+/// their newest tables, and because a snapshot page that came too late for its reader must be fast on the
+/// next attempt.
 const VALID_FOR: Duration = Duration::from_mins(10);
 
 /// How often to ask whether a running compaction has checked its result.
@@ -59,7 +61,7 @@ fn verify(table: &Table) -> io::Result<()> {
     let Some(correction) = mismatch.prove() else {
         return Err(stale_error(file.id, &file.path()));
     };
-    // A correction that cannot be saved gets further tries.
+    // If saving fails, `save` retries in the background.
     let _ = correction.save();
     Ok(())
 }
@@ -72,9 +74,10 @@ type ChangedAt = Option<(i64, i64)>;
 pub(super) struct Verified(Mutex<BTreeMap<u64, (Instant, ChangedAt)>>);
 
 impl Verified {
-    /// As [`verify`], unless that was done a short while ago, and the file has not changed since.
+    /// Calls [`verify`], unless the table was verified recently and its file has not changed since.
     ///
-    /// A table with an invalid block fails only once. The node then counts as damaged, and is asked only if no intact one is left.
+    /// A table with an invalid block fails only once. The node then counts as damaged, and is asked for a
+    /// snapshot only if no intact node is left.
     pub(super) fn ensure(&self, table: &Table) -> io::Result<()> {
         let changed_at = fs::metadata(&*table.path)
             .ok()
@@ -84,7 +87,7 @@ impl Verified {
             return Ok(());
         }
         let found = verify(table);
-        let is_damaged = |error: &io::Error| is_of_content(error) && !is_stale(error);
+        let is_damaged = |error: &io::Error| is_caused_by_content(error) && !is_stale(error);
         if found.as_ref().err().is_none_or(is_damaged) {
             let mut verified = self.0.lock();
             verified.retain(|_, (at, _)| at.elapsed() < VALID_FOR);

@@ -65,7 +65,9 @@ impl TableFile {
     pub(super) fn open(&self, cache: &Arc<Cache>, files: Option<&Arc<DescriptorTable>>) -> io::Result<Table> {
         self.check_trailer()?;
         let checksum = Checksum::from_raw(self.checksum);
-        let (sequence_offset, tree_id, is_pinned) = (0, 0, false);
+        let sequence_offset = 0;
+        let tree_id = 0;
+        let is_pinned = false;
         let table = Table::recover(
             self.path(),
             checksum,
@@ -90,7 +92,8 @@ fn check_trailer(mut file: impl Read + Seek) -> io::Result<()> {
     ensure(checksum_of(BufReader::new(file.take(length)))? == checksum)
 }
 
-/// A position that no file can have shows damage. Any other error of a seek may pass.
+/// Seeks in a table's file. An impossible position is reported as damage. Any other error may be transient,
+/// and is returned as it is.
 fn seek(file: &mut impl Seek, to: SeekFrom) -> io::Result<()> {
     match file.seek(to) {
         Err(error) if error.kind() == io::ErrorKind::InvalidInput => Err(InvalidData.into()),

@@ -27,7 +27,7 @@ pub(super) fn hide(dir: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Puts the hidden files back, also those of a process that has crashed. Returns their paths.
+/// Puts the hidden files back, including those that a crashed process has left. Returns their paths.
 pub(super) fn put_back(dir: &Path) -> io::Result<Vec<PathBuf>> {
     let mut unlisted = Vec::new();
     for hidden in names(dir)? {

@@ -1,4 +1,5 @@
-//! A version of the tree: its tables at one moment. Their files stay on the disk for as long as it exists.
+//! A version of the tree: its tables at one moment. Their files stay on the disk for as long as the version
+//! exists.
 
 use super::dead_ranges::{DeadRange, DeadRanges, REMOVED_MIN};
 use super::error::in_table;
@@ -16,18 +17,18 @@ use std::ops::{Bound, Range};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-/// Keys with their rows, in order. `None` if the key is removed.
+/// An iterator over keys and their rows, in key order. The row is `None` if the key is removed.
 pub(super) type Rows = Box<dyn Iterator<Item = io::Result<(Slice, Option<Slice>)>>>;
 
 /// Tables that are in order, and have no keys in common.
 type Run = Vec<Table>;
 
-/// The rows of one moment. It is cheap to clone.
+/// The rows of the tree at one moment. A version is cheap to clone.
 #[derive(Clone, Default)]
 pub(super) struct LsmVersion {
     /// A later version has a higher id.
     pub id: u64,
-    /// The newest first.
+    /// The sorted runs, newest first.
     runs: Arc<[Run]>,
     pub dead_ranges: Arc<DeadRanges>,
     verified: Arc<Verified>,
@@ -108,7 +109,7 @@ impl Version for LsmVersion {
 }
 
 impl LsmVersion {
-    /// The only version of a tree that does not change.
+    /// Creates the only version of a read-only tree from its `runs`.
     pub(super) fn of(runs: Vec<Run>) -> LsmVersion {
         LsmVersion {
             runs: runs.into(),
@@ -116,7 +117,7 @@ impl LsmVersion {
         }
     }
 
-    /// The current version of `tree`, which comes after this one.
+    /// Returns the current version of `tree`, as the successor of `self`.
     pub(super) fn renewed(&self, tree: &AnyTree) -> LsmVersion {
         let version = tree.current_version();
         let runs = version.iter_levels().flat_map(|level| level.iter());
@@ -130,13 +131,14 @@ impl LsmVersion {
         newest
     }
 
-    /// Whether this version has all tables of a `dead` range, and nothing older in it.
+    /// Whether a read of this version may skip the tables of a `dead` range. The version must have all those
+    /// tables, and must not be older than the version in which the range was found.
     pub(super) fn may_skip(&self, dead: &DeadRange) -> bool {
         let own = self.tables_in(&dead.keys);
         dead.version <= self.id && dead.tables.iter().all(|table| own.contains(table))
     }
 
-    /// The ids of the tables that reach into a range of `keys`.
+    /// The ids of the tables that overlap a range of `keys`.
     pub(super) fn tables_in(&self, keys: &Range<Slice>) -> Arc<[u64]> {
         self.runs
             .iter()
@@ -157,12 +159,12 @@ impl LsmVersion {
         self.runs.iter().flatten()
     }
 
-    /// Whether it has a clone.
+    /// Whether a clone of this version exists.
     pub(super) fn is_shared(&self) -> bool {
         Arc::strong_count(&self.runs) > 1
     }
 
-    /// Of each run the first table that does not end before `key`, the newest first.
+    /// Returns each run's first table that does not end before `key`, starting with the newest run.
     fn first_tables(&self, key: &[u8]) -> impl Iterator<Item = &Table> {
         self.runs
             .iter()
@@ -175,7 +177,7 @@ fn tables_from<'a>(run: &'a [Table], key: &[u8]) -> &'a [Table] {
     &run[run.partition_point(|table| **table.metadata.key_range.max() < *key)..]
 }
 
-/// The tables of a run that reach into a range of `keys`.
+/// The tables of a run that overlap a range of `keys`.
 fn tables_in<'a>(run: &'a [Table], keys: &Range<Slice>) -> &'a [Table] {
     let tables = tables_from(run, &keys.start);
     &tables[..tables.partition_point(|table| *table.metadata.key_range.min() < keys.end)]
@@ -186,7 +188,8 @@ fn successor(key: &[u8]) -> Slice {
     [key, &[0]].concat().into()
 }
 
-/// The rows of a run in a range of `keys`. `None` if only `skipped` tables reach into that range.
+/// Returns the rows of a run in a range of `keys`, or `None` if no tables but `skipped` ones overlap that
+/// range.
 fn rows_of(run: &[Table], keys: &Range<Slice>, skipped: &[u64]) -> Option<Rows> {
     let tables = tables_in(run, keys)
         .iter()
