@@ -1,4 +1,4 @@
-//! Where servers listen, and where others reach them.
+//! The addresses at which servers listen, and at which others reach them.
 //!
 //! ```
 //! # use katakv_wire as katakv;
@@ -17,7 +17,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::str::FromStr;
 
-/// How the path of a Unix socket begins as a text.
+/// The prefix that marks the path of a Unix socket in the text of an address.
 const UNIX: &str = "unix:";
 
 /// The address of a server.
@@ -41,7 +41,7 @@ pub enum Address {
 pub struct AddressError(String);
 
 impl Address {
-    /// Whether only processes on this machine can connect to it.
+    /// Whether only processes on this machine can connect to the address.
     pub fn is_local(&self) -> bool {
         match self {
             Address::Ip(address) => address.ip().is_loopback(),
@@ -100,7 +100,8 @@ impl FromStr for Address {
                 path => Ok(Address::Unix(path.into())),
             };
         }
-        // As other programs take it. The schemes of TLS are refused: an address does not switch that on.
+        // Accept URLs, as other programs do. The schemes of TLS are refused, because an address does not
+        // switch TLS on.
         if let Some((scheme, rest)) = text.split_once("://") {
             let rest = rest.trim_end_matches('/');
             let address = match scheme.to_ascii_lowercase().as_str() {

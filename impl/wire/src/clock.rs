@@ -1,4 +1,5 @@
-//! The clock of a node or a router: its own, unless the clocks of the nodes outvote it. See [`AgreedTime`].
+//! The clock of a node or a router. It shows the machine's own time, unless the clocks of the nodes outvote
+//! that. See [`AgreedTime`].
 
 use katakv_core::NodeId;
 use katakv_platform::unix_ms;
@@ -23,7 +24,7 @@ impl Default for Clock {
     }
 }
 
-/// While it is kept, the clock of a node counts.
+/// A guard: when it is dropped, the node's clock reading no longer counts towards the agreed time.
 #[derive(Debug)]
 pub struct Vote<'a>(&'a Clock, NodeId);
 
@@ -38,17 +39,19 @@ impl Drop for Vote<'_> {
 }
 
 impl Clock {
-    /// For the task that asks `node` for the time, and ends when that node is removed.
+    /// Returns the guard for the clock reading of `node`. The task that asks `node` for the time holds it,
+    /// and ends when that node is removed.
     pub fn vote_of(&self, node: NodeId) -> Vote<'_> {
         Vote(self, node)
     }
 
-    /// A clock that nobody sets, in milliseconds.
+    /// Returns the time of a monotonic clock, in milliseconds.
     pub fn steady_ms(&self) -> u64 {
         self.started.elapsed().as_millis() as u64
     }
 
-    /// `node` was asked for the time at `asked_ms` of the steady clock, and has just answered.
+    /// Records that `node` has just answered with the time `unix_ms`. It was asked at `asked_ms` of the
+    /// steady clock.
     pub fn hear(&self, node: NodeId, asked_ms: u64, unix_ms: u64) {
         let answered_ms = self.steady_ms();
         let reading = ClockReading {
@@ -70,9 +73,11 @@ impl Clock {
         AgreedTime::of(unix_ms(), self.steady_ms(), &self.others.read().1)
     }
 
-    /// How far the machine's clock is ahead of the cluster's time, or behind it.
+    /// How far the machine's clock is ahead of the cluster's time. The result is negative if the clock is
+    /// behind.
     pub fn error_ms(&self) -> i64 {
-        let (own_ms, steady_ms) = (unix_ms(), self.steady_ms());
+        let own_ms = unix_ms();
+        let steady_ms = self.steady_ms();
         let time = AgreedTime::of(own_ms, steady_ms, &self.others.read().1);
         let agreed_ms = own_ms.clamp(time.earliest_ms, time.latest_ms);
         own_ms.wrapping_sub(agreed_ms).cast_signed()

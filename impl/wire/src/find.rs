@@ -18,10 +18,11 @@ use std::time::Duration;
 const ANY: NodeId = NodeId(0);
 
 impl Nodes {
-    /// The nodes of a running cluster, from the first of its nodes at `addresses` that answers. `cluster` is its id, if known.
+    /// Returns the nodes of a running cluster, as listed by the first node at `addresses` that answers.
+    /// `cluster` is the cluster's id, if known.
     ///
     /// # Errors
-    /// None has answered within `options.timeout`.
+    /// Fails if no node has answered within `options.timeout`.
     pub async fn find(
         addresses: &[Address],
         cluster: Option<ClusterId>,
@@ -33,7 +34,8 @@ impl Nodes {
     }
 }
 
-/// As [`Nodes::find`], with all that the node has said. An address that has gone to another cluster is passed over.
+/// Like [`Nodes::find`], but returns the cluster's id and its whole layout. Skips an address that now belongs
+/// to another cluster.
 pub async fn layout(
     addresses: &[Address],
     cluster: Option<ClusterId>,
@@ -43,10 +45,12 @@ pub async fn layout(
     let refusals = Mutex::new(BTreeSet::new());
     // Asks at one address until it answers, all addresses have refused, or the time is up.
     let ask = |address| {
-        let (mut backoff, refusals) = (Backoff::new(timeout), &refusals);
+        let mut backoff = Backoff::new(timeout);
+        let refusals = &refusals;
         async move {
             loop {
-                let (request, attempt) = (UpgradeRequest::Layout { later_than: None }, backoff.attempt(ANY));
+                let request = UpgradeRequest::Layout { later_than: None };
+                let attempt = backoff.attempt(ANY);
                 let why = match ask_stranger(address, cluster, credentials, request, attempt).await {
                     Ok(UpgradeReply::Layout(cluster, layout)) => {
                         return Ok(Ok((cluster, *layout)));
@@ -74,7 +78,7 @@ pub async fn layout(
     found.unwrap_or_else(|failures| Err(Error::unanswered(failures.join("; "), false)))
 }
 
-/// Asks a node whose id is not known.
+/// Sends `request` to the node at `address`, whose id is not known.
 pub async fn ask_stranger(
     address: &Address,
     cluster: Option<ClusterId>,

@@ -1,13 +1,15 @@
-//! What the clients and the servers of KataKV share. Applications use it through the crate `katakv`.
+//! The types that the clients and the servers of KataKV share. Applications use them through the crate
+//! `katakv`.
 //!
 //! - [`session`]: what a client has seen, as a token
 //! - [`placement`]: which nodes hold which partition
-//! - `stream`: what carries frames, plain or encrypted
+//! - `stream`: the byte streams that carry frames, plain or encrypted
 //! - [`security`]: who may connect, and what they may do
 //! - [`wire`]: the frames on the network
-//! - `connection`: requests to one server; `options`, `read_preference`: what a caller chooses; `find`: the nodes of a cluster
+//! - `connection`: requests to one server; `options`, `read_preference`: a caller's settings; `find`: finds
+//!   the nodes of a cluster
 //! - `clock`: the time of the cluster, for nodes and routers
-//! - `span`: how long a request takes where, for OpenTelemetry
+//! - `span`: how long a request takes in each process, for OpenTelemetry
 //! - `text`: text files, as people save them; [`replacement`]: replaces a file as a whole
 
 mod address;

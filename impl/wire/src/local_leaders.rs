@@ -1,4 +1,5 @@
-//! Who leads each partition, as the replicas of this process see it. The workers write this, and the Redis port reads it.
+//! The leader of each partition, as the replicas of this process see it. The workers write this state, and
+//! the Redis port reads it.
 
 use katakv_core::{NodeId, PARTITIONS, Partition};
 use parking_lot::Mutex;
@@ -20,13 +21,14 @@ pub struct LocalLeader {
 #[derive(Debug, Default)]
 pub struct LocalLeaders {
     partitions: [Mutex<LocalLeader>; PARTITIONS as usize],
-    /// When this process has started, unless its node is new in a new cluster. The process before it may have led any
-    /// partition, also one that has since left the node or its disk.
+    /// When this process started. Not set if its node is new in a new cluster. The previous process may have
+    /// led any partition, even one that has since left the node or its disk.
     pub restarted_at: OnceLock<Instant>,
 }
 
 impl LocalLeaders {
-    /// The default if this process has never had a replica of `partition`.
+    /// Returns what the local replica knows of the leader of `partition`, or the default if this process has
+    /// never had such a replica.
     pub fn of(&self, partition: Partition) -> LocalLeader {
         *self.partitions[usize::from(partition.0)].lock()
     }

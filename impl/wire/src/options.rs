@@ -1,4 +1,4 @@
-//! What a caller chooses about its requests.
+//! The options that a caller sets for its requests.
 
 use crate::read_preference::ReadPreference;
 use std::time::Duration;

@@ -5,16 +5,17 @@ use katakv_core::NodeId;
 use std::fmt;
 use std::str::FromStr;
 
-/// Which replica a read is sent to first. If it does not answer, the others follow, the leader last.
+/// Which replica a read is sent to first. If that replica does not answer, the others are tried, the leader
+/// last.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ReadPreference {
     /// Reads rotate among the followers that answer about equally fast, to take load off the leader. A
     /// follower that is much slower than another replica is tried only after the leader.
     #[default]
     Follower,
-    /// This one, if it holds the partition.
+    /// Reads go to this node first, if it holds the partition.
     Node(NodeId),
-    /// The one that replies fastest, leader or not.
+    /// Reads go first to the replica that replies fastest, leader or not.
     Nearest,
 }
 

@@ -1,7 +1,7 @@
 //! Replaces a user's file as a whole: a session, credentials, an export, a configuration or the manifest of a backup.
 //!
-//! A reader, and the disk after a power failure, has the old content or the new one. Once [`Replacement::finish`] has returned,
-//! it has the new one.
+//! A reader sees either the old content or the new, and so does the disk after a power failure. Once
+//! [`Replacement::finish`] has returned, both have the new content.
 
 use std::fs::{self, File, Permissions};
 use std::io::{self, Write};
@@ -9,7 +9,8 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
 use tempfile::NamedTempFile;
 
-/// The next content of a file, beside it under a name of its own. Dropping this leaves the file as it is.
+/// The new content of a file, in a temporary file beside it. Dropping the replacement leaves the original
+/// file as it is.
 #[derive(Debug)]
 pub struct Replacement {
     new: NamedTempFile,
@@ -19,7 +20,8 @@ pub struct Replacement {
 impl Replacement {
     /// Begins to replace `target`. A symbolic link there is replaced itself.
     ///
-    /// Without a `mode`, the file keeps its own and, as far as this process may set them, its owner and group.
+    /// Without a `mode`, the file keeps its current mode and, as far as this process may set them, its owner
+    /// and group.
     pub fn begin(target: &Path, mode: Option<u32>) -> io::Result<Replacement> {
         let old = fs::metadata(target)
             .ok()
@@ -34,7 +36,8 @@ impl Replacement {
             .permissions(permissions.clone())
             .tempfile_in(folder_of(target))?;
         if let Some(old) = old {
-            // The umask has narrowed the mode. Some file systems have no modes, and only root may give a file away.
+            // Set the mode again, because the umask has narrowed it. Ignore errors: some file systems have no
+            // modes, and only root may give a file away.
             let _ = fchown(&new, None, Some(old.gid()));
             let _ = new.as_file().set_permissions(permissions);
             let _ = fchown(&new, Some(old.uid()), None);
@@ -43,12 +46,12 @@ impl Replacement {
         Ok(Replacement { new, target })
     }
 
-    /// Where the new content goes.
+    /// The temporary file to which the caller writes the new content.
     pub fn file(&mut self) -> &mut File {
         self.new.as_file_mut()
     }
 
-    /// Makes the content durable, gives it the name, and makes that durable.
+    /// Syncs the new content, renames it over the target, and syncs that name.
     pub fn finish(self) -> io::Result<()> {
         self.new.as_file().sync_all()?;
         self.new.persist(&self.target)?;
@@ -63,7 +66,8 @@ pub fn replace(target: &Path, text: &str, mode: Option<u32>) -> io::Result<()> {
     replacement.finish()
 }
 
-/// Makes the name of a file or a folder durable. Nobody can do that in a folder that they may not read.
+/// Makes the name of a file or a folder durable. Does nothing if this process may not read the parent folder,
+/// because it cannot sync that folder then.
 pub fn sync_name(path: &Path) -> io::Result<()> {
     match File::open(folder_of(path)) {
         Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Ok(()),
@@ -71,7 +75,7 @@ pub fn sync_name(path: &Path) -> io::Result<()> {
     }
 }
 
-/// The folder in which `path` has its name.
+/// The folder that contains `path`.
 pub fn folder_of(path: &Path) -> &Path {
     let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
     parent.unwrap_or(Path::new("."))

@@ -9,8 +9,9 @@ use tokio::time::{Instant, sleep};
 /// All attempts begin within this time.
 const ALL_BEGUN_WITHIN: Duration = Duration::from_millis(250);
 
-/// The result of the first attempt that succeeds, or the errors of all, in the order of the attempts. Each attempt gets a head
-/// start on the next one, unless it fails before.
+/// Runs `attempts` concurrently, and returns the first success, or the errors of all in the order of the
+/// attempts. Each attempt gets a head start on the next one, which ends early if all attempts so far have
+/// failed.
 pub(crate) async fn first_success<T, E, F>(attempts: impl IntoIterator<Item = F>) -> Result<T, Vec<E>>
 where
     F: Future<Output = Result<T, E>>,

@@ -8,7 +8,8 @@
 //!           log        its disk, until the record is synced
 //!           log        a follower's disk, from the message on
 //! ```
-//! Requests and messages carry the name of the span that they belong to. One that has none costs nothing.
+//! Requests and messages carry the id of the span that they belong to. A request or message without a span
+//! costs nothing.
 
 use opentelemetry::context::FutureExt;
 use opentelemetry::global;
@@ -17,7 +18,8 @@ use opentelemetry::{Context, KeyValue};
 use serde::{Deserialize, Serialize};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// How many requests of a batch have spans for its record.
+/// The maximum number of requests in a batch whose spans become parents of the span for the batch's log
+/// record.
 pub const PARENTS_MAX: usize = 8;
 
 /// Whether this process begins spans for requests that have none.
@@ -30,7 +32,8 @@ pub struct ParentSpan {
     span: [u8; 8],
 }
 
-/// It ends when it is dropped.
+/// An OpenTelemetry span, or an empty placeholder if the request is not traced. The span ends when it is
+/// dropped.
 #[derive(Debug, Default)]
 pub struct Span(Option<Context>);
 
@@ -40,7 +43,8 @@ pub fn begin_spans() {
 }
 
 impl Span {
-    /// Below the span in which this code runs, which may be the application's own.
+    /// Begins a child of the current span, which may be the application's own. Without a current span, begins
+    /// a new trace only after [`begin_spans`].
     pub fn here(name: &'static str) -> Span {
         let current = Context::map_current(|current| {
             let is_sampled = current.span().span_context().is_sampled();
@@ -53,12 +57,13 @@ impl Span {
         }
     }
 
-    /// Below a span of another process, if there is one.
+    /// Begins a child of another process's span. Returns an empty span if there is no `parent`.
     pub fn below(name: &'static str, parent: Option<ParentSpan>) -> Span {
         let Some(ParentSpan { trace, span }) = parent else {
             return Span::default();
         };
-        let (trace, span) = (TraceId::from_bytes(trace), SpanId::from_bytes(span));
+        let trace = TraceId::from_bytes(trace);
+        let span = SpanId::from_bytes(span);
         let parent = SpanContext::new(trace, span, TraceFlags::SAMPLED, true, TraceState::default());
         Span::begin(name, &Context::new().with_remote_span_context(parent))
     }
@@ -78,7 +83,7 @@ impl Span {
         }
     }
 
-    /// What another process needs to begin a span below it.
+    /// Returns the ids that another process needs to begin a child of this span.
     pub fn as_parent(&self) -> Option<ParentSpan> {
         let context = self.0.as_ref()?.span().span_context().clone();
         Some(ParentSpan {
@@ -87,7 +92,7 @@ impl Span {
         })
     }
 
-    /// Runs `task` in it.
+    /// Runs `task` with this span as the current one.
     pub async fn run<T>(self, task: impl Future<Output = T>) -> T {
         match self.0 {
             Some(context) => task.with_context(context).await,

@@ -1,4 +1,5 @@
-//! Text files, as editors and shells save them. Every file that people write for the store is read here.
+//! Reads text files in the forms that editors and shells save. Every file that people write for the store is
+//! read here.
 //!
 //! A file is UTF-8, with or without a byte order mark, or UTF-16 with one. Its lines end with LF, CRLF or CR.
 
@@ -12,13 +13,13 @@ const BUFFER_BYTES: usize = 1 << 16;
 pub struct Lines<R> {
     source: BufReader<R>,
     decoder: Decoder,
-    /// The text that was decoded last, and how much of it the lines so far have taken.
+    /// The text that was decoded last. The lines so far have consumed `taken` bytes of it.
     text: String,
     taken: usize,
     rest: Rest,
     line_bytes_max: usize,
     number: u64,
-    /// The last line ended with CR, so an LF that follows belongs to that.
+    /// Whether the last line ended with CR, so that a following LF belongs to the same line ending.
     is_after_cr: bool,
 }
 
@@ -30,7 +31,8 @@ enum Rest {
 }
 
 impl<R: Read> Lines<R> {
-    /// A line of more than `line_bytes_max` in UTF-8 is an error.
+    /// Creates a reader of the lines in `source`. A line of more than `line_bytes_max` bytes in UTF-8 is an
+    /// error.
     pub fn new(source: R, line_bytes_max: usize) -> Lines<R> {
         Lines {
             source: BufReader::with_capacity(BUFFER_BYTES, source),
@@ -97,7 +99,7 @@ impl<R: Read> Lines<R> {
                 }
             }
         }
-        // Files that were joined have a mark in the middle.
+        // Files that were concatenated may have a byte order mark in the middle.
         Ok(Some(
             line.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(line),
         ))
@@ -113,7 +115,8 @@ impl<R: Read> Iterator for Lines<R> {
     }
 }
 
-/// A whole file, with LF after each line. One of more than `bytes_max` is [`ErrorKind::FileTooLarge`].
+/// Reads a whole file, and ends each line with LF. Fails with [`ErrorKind::FileTooLarge`] if the file has
+/// more than `bytes_max` bytes.
 pub fn read(source: impl Read, bytes_max: usize) -> io::Result<String> {
     let mut bytes = Vec::new();
     source.take(bytes_max as u64 + 1).read_to_end(&mut bytes)?;
@@ -125,12 +128,13 @@ pub fn read(source: impl Read, bytes_max: usize) -> io::Result<String> {
     lines.map(|line| Ok(line?.1 + "\n")).collect()
 }
 
-/// What a line says, without its indentation. `None` if it is blank or a comment. Spaces at its end stay.
+/// Returns `line` without its indentation, or `None` if it is blank or a comment. Trailing spaces are kept.
 pub fn content(line: &str) -> Option<&str> {
     Some(line.trim_start()).filter(|line| !line.is_empty() && !line.starts_with('#'))
 }
 
-/// What the lines of a list say, with their numbers: without spaces around it, and without a comment after it.
+/// Returns the entries of a list, one for each line, with their line numbers. Strips comments and surrounding
+/// spaces, and skips blank lines.
 pub fn entries(text: &str) -> impl Iterator<Item = (usize, &str)> {
     (1..).zip(text.lines()).filter_map(|(number, line)| {
         let entry = content(line)?.split('#').next()?;

@@ -4,11 +4,12 @@ use std::io;
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 
-/// No operation takes longer. A caller may mean "for ever" by any larger number.
+/// The cap on every timeout. A caller may pass any larger duration to mean "for ever".
 pub(crate) const LONGEST: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
-/// An attempt has stages: the lookup of a name, the connection, the TLS handshake and the reply. It ends when one stage makes
-/// no progress for too long, or when the caller's whole time is up.
+/// The time limits of one attempt to reach a server. An attempt has stages: the lookup of a name, the
+/// connection, the TLS handshake and the reply. The attempt ends when one stage makes no progress for too
+/// long, or when its total time is up.
 #[derive(Clone, Copy, Debug)]
 pub struct Timeout {
     began: Instant,
@@ -20,7 +21,7 @@ pub struct Timeout {
 }
 
 impl Timeout {
-    /// An attempt that begins now, and may take all of `total`.
+    /// Creates the timeout of an attempt that begins now, and may take all of `total`.
     pub fn of(total: Duration) -> Timeout {
         let total = total.min(LONGEST);
         Timeout {
@@ -31,28 +32,28 @@ impl Timeout {
         }
     }
 
-    /// Gives the attempt up after so long without progress, if not sooner.
+    /// Limits the time without progress to `silence`, unless the limit is lower already.
     #[must_use]
     pub fn or_silence(self, silence: Duration) -> Timeout {
         let silence = silence.min(self.silence);
         Timeout { silence, ..self }
     }
 
-    /// The same, for a server whose replies take so much longer to arrive.
+    /// Extends the allowed time without progress by `round_trip`, for a server that is farther away.
     #[must_use]
     pub fn farther_by(self, round_trip: Duration) -> Timeout {
         let silence = self.total.min(self.silence + round_trip);
         Timeout { silence, ..self }
     }
 
-    /// The same, for a request that the server may keep for `wait`.
+    /// Allows the reply to take `wait` longer, for a request that the server may hold that long.
     #[must_use]
     pub fn with_wait(self, wait: Duration) -> Timeout {
         let wait = wait.min(self.total);
         Timeout { wait, ..self }
     }
 
-    /// Whether the attempt has taken as long as one whose server is silent.
+    /// Whether the attempt has lasted at least the time that is allowed without progress.
     pub fn has_run_long(&self) -> bool {
         self.elapsed() >= self.silence
     }
@@ -66,7 +67,8 @@ impl Timeout {
         self.began
     }
 
-    /// When a stage ends that may go without progress for `allowed` from `since` on, and which time has run out then.
+    /// Returns the deadline of a stage that may go without progress for `allowed` after `since`. Also returns
+    /// the limit that sets this deadline: `allowed`, or the total time.
     fn end(&self, since: Instant, allowed: Duration) -> (Instant, Duration) {
         let ends = [(self.began + self.total, self.total), (since + allowed, allowed)];
         ends.into_iter()

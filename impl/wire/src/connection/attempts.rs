@@ -1,4 +1,5 @@
-//! What an operation tried, by node: the substance of its error when nothing worked.
+//! Records an operation's failed attempts, by node. They make up the operation's error if no attempt
+//! succeeds.
 
 use super::calls::CallError;
 use crate::wire::{Cause, ClusterId, Error};
@@ -12,7 +13,7 @@ pub enum AttemptError {
     /// There was no reply.
     #[error(transparent)]
     Failed(CallError),
-    /// The node did nothing, for now.
+    /// The node refused the request for now, and did nothing.
     #[error("{0}")]
     Refused(Refusal),
     /// The request failed for good. No other node is asked.
@@ -24,7 +25,7 @@ pub enum AttemptError {
     /// The node belongs to another cluster.
     #[error("belongs to cluster {0}")]
     WrongCluster(ClusterId),
-    /// It accepted the write, and then stepped down.
+    /// The node accepted the write, and then stepped down.
     #[error("accepted it, and then stepped down")]
     SteppedDown,
     /// The partition has forgotten the client, and an earlier attempt may have been executed.
@@ -37,7 +38,7 @@ pub enum AttemptError {
 }
 
 impl AttemptError {
-    /// What the caller of the operation should know of it.
+    /// The [`Cause`] to report to the operation's caller, if this error calls for more than a retry.
     pub fn cause(&self) -> Option<Cause> {
         match self {
             AttemptError::Refused(Refusal::TooManyTtlKeys) => Some(Cause::TooManyTtlKeys),
@@ -59,19 +60,19 @@ impl AttemptError {
     }
 }
 
-/// For each node, how often it was asked, and the last error. It is no larger than the cluster, however long
-/// it goes on.
+/// For each node, how often it was asked, and the last error. The size is bounded by the number of nodes,
+/// however long the operation retries.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Attempts(BTreeMap<NodeId, (AttemptError, u32)>);
 
 impl Attempts {
-    /// `node` was asked, and did not answer.
+    /// Records a failed attempt at `node`.
     pub fn record(&mut self, node: NodeId, error: AttemptError) {
         let times = self.0.get(&node).map_or(0, |(_, times)| *times);
         self.0.insert(node, (error, times.saturating_add(1)));
     }
 
-    /// The error of an operation that has got no further than these attempts.
+    /// Returns the error of an operation that gives up after these attempts.
     pub fn error(&self, maybe_applied: bool) -> Error {
         let causes = self.0.values().filter_map(|(error, _)| error.cause());
         Error::unanswered(self, maybe_applied).caused_by(causes.min())

@@ -19,7 +19,8 @@ pub const SILENCE: Duration = Duration::from_millis(500);
 pub struct Backoff {
     deadline: Instant,
     delay: Duration,
-    /// The node of each attempt that has run long.
+    /// The node of each failed attempt that [ran long](Timeout::has_run_long). A node may appear several
+    /// times.
     slow: Vec<NodeId>,
 }
 
@@ -37,8 +38,8 @@ impl Backoff {
         Some(self.deadline.saturating_duration_since(Instant::now())).filter(|left| !left.is_zero())
     }
 
-    /// How long `node` may be silent in the next attempt. A node may be slow rather than dead, so that doubles with each of
-    /// its attempts that has run long.
+    /// How long `node` may be silent in the next attempt. A node may be slow rather than dead, so the time
+    /// doubles with each attempt at it that has run long.
     pub fn silence_of(&self, node: NodeId) -> Duration {
         let slow = self.slow.iter().filter(|slow| **slow == node);
         slow.fold(SILENCE, |silence, _| silence.saturating_mul(2))
@@ -49,7 +50,7 @@ impl Backoff {
         Timeout::of(self.remaining().unwrap_or_default()).or_silence(self.silence_of(node))
     }
 
-    /// The `attempt` at `node` has had no answer.
+    /// Records that the `attempt` at `node` got no answer.
     pub fn note_failure(&mut self, node: NodeId, attempt: Timeout) {
         self.slow.extend(attempt.has_run_long().then_some(node));
     }

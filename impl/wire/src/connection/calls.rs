@@ -28,7 +28,7 @@ pub enum CallError {
     /// The request is larger than a frame may be.
     #[error("a frame of {bytes} bytes is too large; {FRAME_BYTES_MAX} are allowed")]
     TooLarge {
-        /// Its size.
+        /// The size of the request's frame.
         bytes: usize,
     },
     /// The connection broke or carried an invalid frame. Unless `sent`, ask another node.
@@ -59,7 +59,7 @@ impl CallError {
     }
 }
 
-/// Where a reply goes.
+/// The channel that passes a reply to its call.
 type ReplySender = oneshot::Sender<Result<ClientReply, CallError>>;
 
 /// The calls of one connection that wait for their replies.
@@ -76,15 +76,15 @@ struct State {
     calls: usize,
     /// The frames that wait for the writer.
     unsent: BTreeMap<u64, (Vec<u8>, ReplySender)>,
-    /// The requests that the writer has begun to write: [`IN_FLIGHT_MAX`] at most.
+    /// The requests that the writer has begun to write: at most [`IN_FLIGHT_MAX`].
     sent: BTreeMap<u64, ReplySender>,
     writer: Waiter,
     broken: Option<String>,
     /// Whether the other end has shown that it speaks this version, or is being asked about that.
     is_version_checked: bool,
-    /// When the last sign of progress has come.
+    /// When the last sign of progress arrived.
     sign_at: Option<Instant>,
-    /// The bootstrap that the other end has named last, if it has sent such a frame.
+    /// The bootstrap that the other end named last. The outer option is `None` until it sends such a frame.
     bootstrap: Option<Option<BootstrapId>>,
 }
 
@@ -108,7 +108,7 @@ impl State {
 }
 
 impl PendingCalls {
-    /// The calls of a connection whose first request has this `id`.
+    /// Creates the empty set of calls for a connection whose first request has this `id`.
     pub(crate) fn beginning_at(id: u64) -> PendingCalls {
         let calls = PendingCalls::default();
         calls.state.lock().next = id;
@@ -125,7 +125,8 @@ impl PendingCalls {
         self.state.lock().bootstrap.is_some()
     }
 
-    /// When the calls have last made progress: the other end has said so, or replies are arriving over a slow link.
+    /// When the calls last made progress: the other end sent a sign of progress, or replies were arriving
+    /// over a slow link.
     fn progress_at(&self) -> Option<Instant> {
         self.inflow.backlog_at().max(self.state.lock().sign_at)
     }
@@ -142,7 +143,8 @@ impl PendingCalls {
     }
 
     fn begin_in(self: &Arc<Self>, state: &mut State) -> Call {
-        let (calls, id) = (Arc::clone(self), state.next);
+        let calls = Arc::clone(self);
+        let id = state.next;
         state.next += 1;
         state.calls += 1;
         Call { calls, id }
@@ -160,7 +162,8 @@ impl PendingCalls {
         .await
     }
 
-    /// The frames that can be sent, the oldest first, until they have `bytes` bytes. They count as sent.
+    /// Takes the frames that can be sent, oldest first, until they have at least `bytes` bytes. From then on
+    /// they count as sent.
     pub(crate) fn take_frames(&self, bytes: usize) -> Vec<u8> {
         let (mut state, mut frames) = (self.state.lock(), Vec::new());
         while frames.len() < bytes
@@ -200,12 +203,12 @@ impl PendingCalls {
         Ok(())
     }
 
-    /// The connection broke: ends every call. The first reason is kept.
+    /// Fails every call because the connection broke. The first reason is kept.
     pub(crate) fn fail(&self, why: &str) {
         self.end(why, true);
     }
 
-    /// The other end has said that it executed none of the calls: ends them.
+    /// Fails every call as not executed, because the other end has said that it executed none of them.
     pub(crate) fn reject_all(&self, why: &str) {
         self.end(why, false);
     }
@@ -222,8 +225,9 @@ impl PendingCalls {
         }
     }
 
-    /// Whether no reply has ever come. It says so once: then the caller finds out why.
-    pub(crate) fn take_doubt_about_version(&self) -> bool {
+    /// Whether the caller should probe the other end's version, because no reply has ever come. Returns
+    /// `true` at most once.
+    pub(crate) fn claim_version_probe(&self) -> bool {
         !mem::replace(&mut self.state.lock().is_version_checked, true)
     }
 
@@ -233,7 +237,7 @@ impl PendingCalls {
     }
 }
 
-/// One request and its reply. Dropping it gives the request up.
+/// One request and its reply. Dropping the call abandons the request.
 #[derive(Debug)]
 pub(crate) struct Call {
     calls: Arc<PendingCalls>,
@@ -242,7 +246,7 @@ pub(crate) struct Call {
 }
 
 impl Call {
-    /// Has `frame` sent, and waits for the reply.
+    /// Queues `frame` for the writer, and waits for the reply.
     pub(crate) async fn send(self, frame: Vec<u8>, timeout: Timeout) -> Result<ClientReply, CallError> {
         let (sender, mut reply) = oneshot::channel();
         {
@@ -263,7 +267,7 @@ impl Call {
                 _ => break,
             }
         }
-        // If it is still there, it will never be sent: the writer takes the same lock.
+        // A request that is still unsent here will never be sent, because the writer takes the same lock.
         let sent = self.calls.state.lock().unsent.remove(&self.id).is_none();
         Err(CallError::TimedOut { sent, within })
     }

@@ -1,6 +1,6 @@
-//! One address: connects when needed, and again after a connection broke. When a connection has as many requests in
-//! flight as it takes, there is another one, so requests that wait for long do not hold up the others. Those that ask
-//! the node to wait use only a part of the connections.
+//! The connections to one address. An endpoint connects when needed, and again after a connection broke. When
+//! a connection has its maximum of requests in flight, the endpoint opens another, so that slow requests do
+//! not hold up the others. Requests that ask the node to wait may use only some of the connections.
 
 use super::backoff::SILENCE;
 use super::calls::{Call, CallError};
@@ -26,11 +26,11 @@ use tokio::time::{Instant, timeout_at};
 /// refuse would run into the connection's timeout one after the other.
 const RECONNECT_AFTER: Duration = Duration::from_millis(100);
 
-/// How many connections there are at most.
+/// The maximum number of connections of one endpoint.
 pub const CONNECTIONS_MAX: usize = 16;
 
-/// How many of them, the first ones, take requests that ask the node to wait. However many of these there are, the
-/// other connections have room for requests that are answered at once.
+/// Only this many connections, the first ones, take requests that ask the node to wait. So however many
+/// requests wait, the other connections have room for requests that are answered at once.
 const WAITING_CONNECTIONS_MAX: usize = CONNECTIONS_MAX / 2;
 
 #[derive(Debug)]
@@ -45,18 +45,19 @@ pub struct Endpoint {
     /// Whether the server is more likely to be at another address.
     is_guess: bool,
     has_had_sign: AtomicBool,
-    /// Whether a connection that had worked has fallen silent, and nobody has acted on that yet.
+    /// Whether a connection that had worked has fallen silent, and [`Endpoint::take_loss`] has not reported
+    /// that yet.
     has_lost_one: AtomicBool,
 }
 
 #[derive(Debug, Default)]
 enum State {
-    /// Not tried, or given up.
+    /// No connection was tried yet, or the last one was discarded.
     #[default]
     Idle,
-    /// Connected, unless it has broken since.
+    /// A connection was opened. It may have broken since.
     Connected(Arc<Connection>),
-    /// The last attempt failed then, and so.
+    /// The last attempt to connect failed at this time, with this error.
     Failed(Instant, CallError),
 }
 
@@ -90,7 +91,7 @@ impl Endpoint {
         &self.address
     }
 
-    /// The same address, for another connection.
+    /// Returns a new endpoint for the same server, with connections of its own.
     pub fn again(&self) -> Endpoint {
         Endpoint::new(self.address.clone(), self.security.clone()).with_in_process(self.in_process.clone())
     }
@@ -105,7 +106,7 @@ impl Endpoint {
         self.has_had_sign.load(Ordering::Relaxed)
     }
 
-    /// Sends one request and waits for the reply. It connects first if it has to.
+    /// Sends one request and waits for the reply. Connects first if necessary.
     pub async fn call(
         &self,
         cluster: Option<ClusterId>,
@@ -139,7 +140,7 @@ impl Endpoint {
                 self.discard(|other| Arc::ptr_eq(other, &connection));
             }
             // A program that cannot read the hello closes the connection, and has executed nothing.
-            Err(CallError::Broken { sent: true, .. }) if connection.calls.take_doubt_about_version() => {
+            Err(CallError::Broken { sent: true, .. }) if connection.calls.claim_version_probe() => {
                 let within = within
                     .or_silence(super::CONNECT_TIMEOUT)
                     .with_wait(Duration::ZERO);
@@ -172,7 +173,8 @@ impl Endpoint {
         answer.unwrap_or(Err(CallError::TimedOut { sent: true, within }))
     }
 
-    /// In a box, because it is large: the future of every call would have room for it, and every crate would compile it.
+    /// Opens a new connection. The future is boxed because it is large: otherwise the future of every call
+    /// would have room for it, and every crate would compile it.
     fn connect(&self, within: Timeout) -> BoxFuture<'_, Result<(ReadHalf, WriteHalf), CallError>> {
         let within = if self.is_guess {
             within.or_silence(SILENCE)
@@ -214,7 +216,7 @@ impl Endpoint {
     }
 
     async fn open(&self, state: &Mutex<State>, within: Timeout) -> Result<Arc<Connection>, CallError> {
-        // Held while connecting: other calls wait for the same connection.
+        // The lock is held while connecting, so that other calls wait for the same connection.
         let mut state = match state.try_lock() {
             Ok(state) => state,
             Err(_) => {
@@ -241,21 +243,23 @@ impl Endpoint {
         }
     }
 
-    /// Whether a connection that had worked has fallen silent since the last call of this. What has killed that connection may
-    /// have killed all, as when a firewall forgets them.
+    /// Whether a connection that had worked has fallen silent since this method was last called. The same
+    /// cause may have killed all connections, as when a firewall forgets them.
     pub fn take_loss(&self) -> bool {
         self.has_lost_one.swap(false, Ordering::Relaxed)
     }
 
-    /// Connections that have been silent since `attempt` began are not used again.
+    /// Discards the connections that have been silent since `attempt` began.
     pub fn discard_silent(&self, attempt: Timeout) {
         self.discard(|connection| connection.calls.inflow.heard_at() < Some(attempt.began()));
     }
 
-    /// Later calls get new connections in place of those that `may_be_dead`. Calls that are on these stay there.
+    /// Discards the connections that `may_be_dead`, so that later calls get new ones. Calls in flight stay on
+    /// their connections.
     fn discard(&self, may_be_dead: impl Fn(&Arc<Connection>) -> bool) {
         for state in &self.connections {
-            // Where another call is connecting, this connection is not. That may take longer than the caller waits.
+            // Skip a locked slot: another call is connecting there, so it does not hold the dead connection.
+            // Waiting for that call may take longer than the caller's timeout.
             if let Ok(mut state) = state.try_lock()
                 && matches!(&*state, State::Connected(current) if may_be_dead(current))
             {

@@ -1,8 +1,8 @@
 //! One TCP connection to a node or a router, with many requests in flight. Replies are matched by number.
 //!
-//! Its promise is about failure: each [`CallError`] says whether the request can have reached the other end.
-//! A request whose bytes were never written to the socket was surely not executed. About any other, nobody
-//! knows.
+//! Each [`CallError`] says whether the request can have reached the other end. A request whose bytes were
+//! never written to the socket was certainly not executed. The outcome of any other failed request is
+//! unknown.
 
 pub mod attempts;
 pub mod backoff;
@@ -30,10 +30,10 @@ pub const IN_FLIGHT_MAX: usize = 128;
 /// How long [`Connection::open`] may take to look up a name, and then to connect.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// What is read at a time.
+/// The size of the buffer for reading replies.
 const READ_BYTES: usize = 16 << 10;
 
-/// How many bytes one write has at least before further requests wait for the next.
+/// Once a write has this many bytes, further requests wait for the next write.
 const WRITE_BYTES: usize = 64 << 10;
 
 /// A connection. Dropping it closes it; calls that wait for an answer then fail as [`CallError::Broken`].
@@ -51,14 +51,15 @@ impl Connection {
         Ok(Connection::over(secure(socket, None, within).await?, 0))
     }
 
-    /// A connection whose first request has the id `first_id`.
+    /// Starts a connection over an open stream. Its first request has the id `first_id`.
     fn over((from, to): (ReadHalf, WriteHalf), first_id: u64) -> Connection {
         let mut hello = Vec::new();
         frame::encode(&mut hello, &Hello::Client);
         let calls = Arc::new(PendingCalls::beginning_at(first_id));
         let writer = tokio::spawn(write_requests(to, hello, calls.clone())).abort_handle();
         let reader = tokio::spawn({
-            let (calls, writer) = (calls.clone(), writer.clone());
+            let calls = calls.clone();
+            let writer = writer.clone();
             async move {
                 read_replies(from, calls).await;
                 // No reply can arrive any more, so this end closes, too.
@@ -72,7 +73,8 @@ impl Connection {
         }
     }
 
-    /// Sends `request`, which is for `cluster` if that is known, and waits for the reply, `within` at most.
+    /// Sends `request`, and waits at most `within` for the reply. `cluster` is the cluster that the request
+    /// is for, if known.
     pub async fn call(
         &self,
         cluster: Option<ClusterId>,
@@ -82,7 +84,7 @@ impl Connection {
         send(self.calls.begin(), (cluster, None), request, Timeout::of(within)).await
     }
 
-    /// Whether it can still be used.
+    /// Whether the connection can still be used.
     pub fn is_open(&self) -> bool {
         self.calls.is_open()
     }
@@ -90,7 +92,8 @@ impl Connection {
 
 impl Drop for Connection {
     fn drop(&mut self) {
-        // Also the writer: the other end may be alive and never read, and then a write to it never ends.
+        // Abort the writer, too: the other end may be alive and never read, and then a write to it never
+        // ends.
         self.tasks.iter().for_each(AbortHandle::abort);
         self.calls.fail("closed by this end");
     }

@@ -1,4 +1,5 @@
-//! Connections that are about versions: one for a request about upgrades, and one that finds out why another was closed.
+//! Connections that begin with an exchange of versions: one kind sends a request about upgrades, and the
+//! other finds out why an earlier connection was closed.
 
 use super::calls::CallError;
 use crate::stream::{ReadHalf, WriteHalf};

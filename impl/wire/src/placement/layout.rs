@@ -1,7 +1,8 @@
 //! The layout of a running cluster: its nodes, their addresses, and which of them hold each partition.
 //!
-//! It is data of the cluster. Each partition has its members in its own log, and [`LISTING`](super::LISTING) also has the list of nodes. A [`Layout`]
-//! is a copy of what is committed there. Each part has a version, so copies can be merged in any order.
+//! The cluster stores its own layout. Each partition has its members in its own log, and
+//! [`LISTING`](super::LISTING) also has the list of nodes. A [`Layout`] is a copy of what is committed there.
+//! Each part has a version, so copies can be merged in any order.
 
 mod known;
 
@@ -18,12 +19,13 @@ use std::net::{Ipv4Addr, SocketAddr};
 /// How many ids a cluster can give to nodes. An id is never given twice.
 pub const IDS_MAX: usize = node_list::IDS_MAX;
 
-/// See the module.
+/// A copy of a cluster's committed layout: its nodes, their addresses, and the members of each partition.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Layout {
     list: NodeList<Address>,
     partitions: [Held; PARTITIONS as usize],
-    /// By partition: the version of the marks that it had noted by then, at least.
+    /// For each partition, a lower bound on the version of the marks (the set of leaving nodes) that it had
+    /// noted when it committed its members.
     #[serde(skip)]
     noted: [u64; PARTITIONS as usize],
 }
@@ -33,7 +35,7 @@ pub struct Layout {
 pub struct WholeLayout(Layout, Remarks<Address>, [u64; PARTITIONS as usize]);
 
 impl WholeLayout {
-    /// `layout`, for a frame.
+    /// Wraps a copy of `layout` for sending in a frame.
     pub fn of(layout: &Layout) -> Box<WholeLayout> {
         Box::new(WholeLayout(
             layout.clone(),
@@ -50,12 +52,12 @@ impl WholeLayout {
     }
 }
 
-/// Who holds a partition.
+/// The nodes that hold a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Held {
-    /// The index of the entry that says so; 0 if the configuration does.
+    /// The index of the entry that set these members, or 0 if they come from the configuration.
     at: Index,
-    /// In the order of the configuration, until they change.
+    /// The replicas. Until they change, they are in the order of the configuration.
     replicas: [NodeId; REPLICAS],
     moving: Option<Move>,
 }
@@ -65,7 +67,8 @@ impl Held {
         Members::new(self.replicas).with_move(self.moving)
     }
 
-    /// Takes `other` if it is later. It may come from outside.
+    /// Adopts `other` if it is newer and valid, and returns whether it did. `other` may come from another
+    /// process, so it is validated here.
     fn merge(&mut self, other: Held) -> bool {
         let members = other.members();
         let is_news = other.at > self.at
@@ -78,13 +81,14 @@ impl Held {
     }
 }
 
-/// In [`Nodes`], the address of a node that was removed.
+/// The placeholder that [`Nodes`] has for the address of a removed node.
 fn nowhere() -> Address {
     SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0)).into()
 }
 
 impl Layout {
-    /// What a configuration says. Everything that the cluster has decided since is later.
+    /// Returns the initial layout that a configuration describes. Everything that the cluster has decided
+    /// since has a later version.
     pub fn of(Nodes { addresses, placement }: &Nodes) -> Layout {
         let listed = |(node, address): (u8, &Address)| {
             let is_removed = *address == nowhere() && placement.partitions_of(NodeId(node)).next().is_none();
@@ -109,7 +113,8 @@ impl Layout {
         }
     }
 
-    /// The same as a configuration would say it. A partition that moves is with its old group.
+    /// Converts the layout to the form of a configuration. A partition that is moving is listed with its old
+    /// group.
     pub fn to_nodes(&self) -> Nodes {
         let placement = self.placement();
         let address = |node| self.address(node).cloned().unwrap_or_else(nowhere);
@@ -119,7 +124,7 @@ impl Layout {
         }
     }
 
-    /// It grows with each change, and is 0 until the first.
+    /// The layout's version. It grows with each change, and is 0 until the first.
     pub fn version(&self) -> u64 {
         let indexes = self.partitions.iter().map(|held| held.at.0);
         indexes.fold(self.list.version, u64::saturating_add)
@@ -130,7 +135,7 @@ impl Layout {
         self.list.present().map(|(node, _)| node)
     }
 
-    /// Where others reach `node`. `None` if there is no such node, or no longer.
+    /// The address at which others reach `node`. `None` if there is no such node, or if it was removed.
     pub fn address(&self, node: NodeId) -> Option<&Address> {
         self.list.nodes.get(usize::from(node.0))?.address.as_ref()
     }
@@ -145,17 +150,19 @@ impl Layout {
         self.list.node_at(address)
     }
 
-    /// The list of this copy, as for a plan. The cluster knows nothing of a change.
+    /// Returns this copy's list of nodes for changing, as when making a plan. The cluster does not learn of
+    /// the change.
     pub fn imagine(&mut self) -> &mut NodeList<Address> {
         &mut self.list
     }
 
-    /// Lets this copy say that the members of `partition` are from the entry `at`, as damage could.
+    /// Makes this copy claim that the members of `partition` were set by the entry `at`, as a damaged copy
+    /// might.
     pub fn imagine_changed_at(&mut self, partition: Partition, at: Index) {
         self.partitions[usize::from(partition.0)].at = at;
     }
 
-    /// Whether `node` was a node of the cluster, and is none any more.
+    /// Whether `node` has been removed from the cluster.
     pub fn is_removed(&self, node: NodeId) -> bool {
         self.list.is_removed(node)
     }
@@ -165,7 +172,8 @@ impl Layout {
         self.list.remarks.marks.nodes.contains(&node) && !self.is_removed(node)
     }
 
-    /// What the removal of a node has to know of `partition`.
+    /// The members of `partition`, and the version of the marks that it has noted. The removal of a node
+    /// depends on both.
     pub fn noted(&self, partition: Partition) -> Noted {
         (self.members(partition), self.noted[usize::from(partition.0)])
     }
@@ -199,7 +207,7 @@ impl Layout {
         self.changed_at(partition) == Index::ZERO
     }
 
-    /// The index of the entry that has the members of `partition`.
+    /// The index of the entry that set the current members of `partition`.
     pub fn changed_at(&self, partition: Partition) -> Index {
         self.partitions[usize::from(partition.0)].at
     }
@@ -223,7 +231,7 @@ impl Layout {
         &self.list
     }
 
-    /// Takes what is later in `other`. Returns whether anything is.
+    /// Adopts the parts of `other` that are newer. Returns whether there were any.
     pub fn merge(&mut self, other: &Layout) -> bool {
         let mut is_news = self.list.merge(&other.list);
         for (place, held) in other.partitions.into_iter().enumerate() {

@@ -21,11 +21,12 @@
 //! ```
 //!
 //! # How it changes
-//! The configuration says where a cluster *begins*. From then on, nodes and placement are data of the cluster, its [`Layout`], and
-//! change by a [`Plan`] of moves. If a node began to hold a partition because a file had changed, it would vote without
-//! knowing earlier votes and entries. So log and store of a node belong to the placement under which it was initialized, and
-//! do not open under another one ([`Placement::checksum`]). For the same reason there is no default for more than three nodes:
-//! it would change with the number of nodes.
+//! The configuration gives only the *initial* placement. From then on, the cluster stores its nodes and
+//! placement itself, as its [`Layout`], and changes them by a [`Plan`] of moves. If a node began to hold a
+//! partition because a file had changed, it would vote without knowing earlier votes and entries. So a node's
+//! log and store belong to the placement under which the node was initialized, and do not open under another
+//! one ([`Placement::checksum`]). For the same reason there is no default for more than three nodes: it would
+//! change with the number of nodes.
 
 mod layout;
 pub mod notes;
@@ -49,16 +50,16 @@ pub const NODES_MAX: usize = katakv_policy::node_list::NODES_MAX;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Placement {
     nodes: u8,
-    /// By partition, in the order of the configuration.
+    /// The nodes that hold each partition, in the order of the configuration.
     replicas: [[NodeId; REPLICAS]; PARTITIONS as usize],
 }
 
-/// The nodes of a cluster, for those who connect to them.
+/// The nodes of a cluster, as a process that connects to them needs to know them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Nodes {
-    /// Where others reach them, in order of their ids.
+    /// The address at which others reach each node, in the order of the nodes' ids.
     pub addresses: Vec<Address>,
-    /// Which of them hold which partition.
+    /// Which nodes hold which partition.
     pub placement: Placement,
 }
 
@@ -68,9 +69,9 @@ pub struct Nodes {
 pub struct SameAddress {
     /// The address.
     pub address: Address,
-    /// Who has it.
+    /// The name of the first server with the address.
     pub first: String,
-    /// Who has it, too.
+    /// The name of the second server with the address.
     pub second: String,
 }
 
@@ -117,7 +118,8 @@ impl Placement {
         replicas: [[NodeId(0), NodeId(1), NodeId(2)]; PARTITIONS as usize],
     };
 
-    /// The placement that `configured` gives, partition by partition, for so many nodes.
+    /// Validates the `configured` placement, which lists the replicas of each partition, for a cluster of
+    /// `nodes` nodes.
     ///
     /// # Errors
     /// [`PlacementError`]
@@ -186,7 +188,7 @@ impl Placement {
         Partition::all().filter(move |partition| placement.holds(node, *partition))
     }
 
-    /// All partitions on these three nodes, in a cluster that may have others.
+    /// Returns a placement that puts all partitions on these three nodes. The cluster may have other nodes.
     pub fn all_on(replicas: [NodeId; REPLICAS]) -> Placement {
         Placement {
             nodes: replicas
@@ -196,7 +198,8 @@ impl Placement {
         }
     }
 
-    /// Who should lead each partition, so that all nodes lead about as many.
+    /// The preferred leader of each partition, chosen so that all nodes lead about the same number of
+    /// partitions.
     pub fn leaders(&self) -> [NodeId; PARTITIONS as usize] {
         let mut led = [0; IDS_MAX + 1];
         self.replicas.map(|replicas| {
@@ -217,8 +220,8 @@ impl Placement {
         self.nodes().filter(is_peer)
     }
 
-    /// A checksum for the identity that a node's log and store have. 0 for [`Placement::THREE_NODES`]. It
-    /// does not depend on the order of a partition's replicas.
+    /// A checksum of the placement, for the identity in a node's log and store. It is 0 for
+    /// [`Placement::THREE_NODES`], and does not depend on the order of a partition's replicas.
     pub fn checksum(&self) -> u32 {
         if *self == Placement::THREE_NODES {
             return 0;
@@ -269,8 +272,8 @@ impl From<[SocketAddr; REPLICAS]> for Nodes {
 }
 
 impl Nodes {
-    /// Checks that no two nodes have the same address, and that none has that of one of `listeners`: those of
-    /// this process, with their names. If this process is a node, it is `own`.
+    /// Checks that no two servers have the same address. The servers are the other nodes, and the named
+    /// `listeners` of this process. `own` is this process's id, if it is a node.
     pub fn check_addresses<'a>(
         &'a self,
         own: Option<NodeId>,
@@ -297,7 +300,7 @@ impl Nodes {
         Ok(())
     }
 
-    /// With the placement that `configured` gives: see [`Placement::new`].
+    /// Creates the nodes at `addresses`, with the `configured` placement: see [`Placement::new`].
     ///
     /// # Errors
     /// [`PlacementError`]

@@ -1,5 +1,6 @@
-//! What a partition keeps in the note of its group. [`LISTING`] has the list of nodes there, and after it the list's remarks, if it
-//! has any. Each other partition has a copy of the marks.
+//! Encodes and decodes the note in a partition's group. The note of [`LISTING`] holds the list of nodes,
+//! followed by the list's remarks if it has any. The note of every other partition holds a copy of the marks,
+//! which name the nodes that are leaving.
 
 use crate::Address;
 use katakv_codec::{decode, decode_prefix, encode, encode_into};
@@ -9,7 +10,7 @@ use katakv_policy::node_list::{Marks, NodeList, Remarks};
 /// The partition that keeps the list of nodes.
 pub const LISTING: Partition = Partition(0);
 
-/// The list in a group of [`LISTING`], if it was ever changed.
+/// Decodes the list of nodes from a group of [`LISTING`]. Returns `None` if the list was never changed.
 pub fn list_of(group: &Group) -> Option<NodeList<Address>> {
     let (list, bytes) = decode_prefix(&group.note).ok()?;
     let remarks = decode(&group.note[bytes..]).unwrap_or_default();
@@ -25,7 +26,8 @@ pub fn marks_of(partition: Partition, group: Option<&Group>) -> Marks {
     marks.unwrap_or_default()
 }
 
-/// What makes the leader of [`LISTING`] keep `list`.
+/// Returns the membership change that makes the leader of [`LISTING`] store `list`. Fails if the list is too
+/// long for a note.
 pub fn keep_list(list: &NodeList<Address>) -> Result<MembershipChange, String> {
     let mut note = encode(list);
     if list.remarks != Remarks::default() {
@@ -37,7 +39,7 @@ pub fn keep_list(list: &NodeList<Address>) -> Result<MembershipChange, String> {
     }
 }
 
-/// What makes the leader of another partition keep `marks`.
+/// Returns the membership change that makes the leader of any partition but [`LISTING`] store `marks`.
 pub fn keep_marks(marks: &Marks) -> MembershipChange {
     MembershipChange::Note(encode(marks).into())
 }

@@ -1,5 +1,5 @@
-//! Which moves lead to a wanted layout. All of it is computed from the layout, so a command
-//! that was interrupted finds what is left to do.
+//! Plans the moves that lead to a wanted layout. A plan is computed from the current layout alone, so a
+//! command that was interrupted finds what is left to do.
 
 use super::layout::Layout;
 use katakv_core::{Members, NodeId, Partition, REPLICAS};
@@ -10,13 +10,13 @@ use std::fmt;
 pub struct PlannedMove {
     /// The partition.
     pub partition: Partition,
-    /// The node that gives it up.
+    /// The node that gives the replica up.
     pub from: NodeId,
-    /// The node that gets it.
+    /// The node that gets the replica.
     pub to: NodeId,
 }
 
-/// Moves in the order in which they are made, after some others are undone.
+/// The moves to make, in order, and the moves in progress that are undone before them.
 #[derive(Clone, Debug)]
 pub struct Plan {
     /// The partitions whose move is undone first.
@@ -24,12 +24,12 @@ pub struct Plan {
     /// The moves. Those that are in progress come first.
     pub moves: Vec<PlannedMove>,
     nodes: Vec<NodeId>,
-    /// By partition: the members after all of them.
+    /// The members of each partition after all the moves.
     members: Vec<Members>,
 }
 
 impl Plan {
-    /// Finishes the moves in progress, except that those to `leaving` are undone.
+    /// Creates a plan that finishes the moves in progress, but undoes those that go to `leaving`.
     fn new(layout: &Layout, leaving: Option<NodeId>) -> Plan {
         let mut plan = Plan {
             undone: Vec::new(),
@@ -51,7 +51,7 @@ impl Plan {
         plan
     }
 
-    /// The moves after which no node has two partitions more than another.
+    /// Plans moves until no node has two partitions more than another.
     pub fn to_balance(layout: &Layout) -> Plan {
         let mut plan = Plan::new(layout, None);
         while let Some((partition, from, to)) = plan.next_to_balance() {
@@ -60,10 +60,11 @@ impl Plan {
         plan
     }
 
-    /// The moves after which `node` holds nothing. Each partition goes to `heir`, or else to the node that has the fewest.
+    /// Plans the moves after which `node` holds nothing. Each partition goes to `heir`, or else to the node
+    /// that has the fewest partitions.
     ///
     /// # Errors
-    /// Why there is no place for one of them.
+    /// Fails with the reason if no node can take one of the partitions.
     pub fn to_empty(layout: &Layout, node: NodeId, heir: Option<NodeId>) -> Result<Plan, String> {
         let mut plan = Plan::new(layout, Some(node));
         for partition in plan.held_by(node) {
@@ -80,10 +81,10 @@ impl Plan {
         Ok(plan)
     }
 
-    /// That one move, unless it is finished.
+    /// Plans the single move `wanted`, or no move if that one is finished.
     ///
     /// # Errors
-    /// Why it is not possible.
+    /// Fails with the reason if the move is not possible.
     pub fn to_move(layout: &Layout, wanted: PlannedMove) -> Result<Plan, String> {
         let is_left = wanted.is_left_to_do(layout, layout.members(wanted.partition))?;
         let moves = Vec::from_iter(is_left.then_some(wanted));
@@ -102,7 +103,8 @@ impl Plan {
         let nodes = || self.nodes.iter().copied();
         let from = nodes().max_by_key(|node| self.held_by(*node).len())?;
         let to = nodes().min_by_key(|node| self.held_by(*node).len())?;
-        let (many, few) = (self.held_by(from), self.held_by(to));
+        let many = self.held_by(from);
+        let few = self.held_by(to);
         let moved = |partition: &Partition| {
             self.moves
                 .iter()
@@ -124,10 +126,10 @@ impl Plan {
 }
 
 impl PlannedMove {
-    /// Whether it has yet to begin or to end, in a partition that has these `members`.
+    /// Whether this move has yet to begin or to end, in a partition that has these `members`.
     ///
     /// # Errors
-    /// Why it is not possible.
+    /// Fails with the reason if the move is not possible.
     pub fn is_left_to_do(self, layout: &Layout, members: Members) -> Result<bool, String> {
         let PlannedMove { partition, from, to } = self;
         if layout.address(to).is_none() {
@@ -150,7 +152,7 @@ impl PlannedMove {
     }
 }
 
-/// `p3 from n1 to n4`.
+/// Formats the move like `p3 from n1 to n4`.
 impl fmt::Display for PlannedMove {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} from {} to {}", self.partition, self.from, self.to)

@@ -1,4 +1,5 @@
-//! Verifies a server's certificate as usual, and lets that of any node stand for [`Holder::AnyNode`].
+//! Verifies a server's certificate as usual, but accepts any node's certificate if [`Holder::AnyNode`] is
+//! expected.
 
 use super::holder::Holder;
 use rustls::client::WebPkiServerVerifier;

@@ -27,13 +27,13 @@ use std::time::{Duration, SystemTime};
 use std::{fs, io};
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
-/// How long an authority lasts.
+/// How long an authority's certificate is valid.
 const AUTHORITY_DAYS: u32 = 3650;
-/// Certificates are valid from so long ago: the machines' clocks may differ.
+/// How far in the past a new certificate's validity begins, because the machines' clocks may differ.
 const BACKDATED: Duration = DAY;
 
 const AUTHORITY: &str = "authority";
-/// The whole name of an authority of 0.1.0.
+/// The prefix of an authority's name. An authority made by 0.1.0 has exactly this name.
 const AUTHORITY_NAME: &str = "KataKV authority";
 const HOSTS: &str = "hosts";
 
@@ -44,16 +44,16 @@ pub struct Wanted {
     pub nodes: u8,
     /// Clients beside `read`, `write` and `admin`, which are always there.
     pub clients: Vec<(String, Role)>,
-    /// The directories that get a new certificate, although they have one. `*` stands for all.
+    /// The directories that get a new certificate even if they have one. `*` stands for all.
     pub renew: Vec<String>,
-    /// How long a new certificate lasts.
+    /// How many days a new certificate is valid.
     pub days: u32,
-    /// The host names and IP addresses at which browsers and clients of Redis find the routers and nodes. Clients of
-    /// KataKV look at the holder alone.
+    /// The host names and IP addresses at which browsers and Redis clients reach the routers and nodes.
+    /// KataKV's own clients check only the certificate's holder.
     pub hosts: Vec<String>,
 }
 
-/// Where `katakv dev` is found. These are always there.
+/// The hosts at which `katakv dev` is reached. They are always among the hosts.
 const LOCAL: [&str; 2] = ["localhost", "127.0.0.1"];
 
 impl Default for Wanted {
@@ -87,8 +87,8 @@ pub enum AuthorityError {
     Certificate(#[from] rcgen::Error),
 }
 
-/// Makes what is missing in `dir`, and renews what is asked for. Returns the names of the directories in
-/// which something is new.
+/// Creates the credentials that are missing in `dir`, and renews those that `wanted` names. Returns the names
+/// of the directories that got new credentials.
 pub fn issue(dir: &Path, wanted: &Wanted) -> Result<Vec<String>, AuthorityError> {
     let mut tokens = files::read_tokens(&dir.join(TOKENS))?;
     for line in &mut tokens.0 {
@@ -105,10 +105,12 @@ pub fn issue(dir: &Path, wanted: &Wanted) -> Result<Vec<String>, AuthorityError>
         .find(|name| *name != "*" && processes.iter().all(|(of, _)| of != *name))
     {
         let known: Vec<&str> = processes.iter().map(|(name, _)| name.as_str()).collect();
-        let (name, known) = (name.clone(), known.join(", "));
+        let name = name.clone();
+        let known = known.join(", ");
         return Err(AuthorityError::Unknown { name, known });
     }
-    let (mut changed, mut authority) = (Vec::new(), None);
+    let mut changed = Vec::new();
+    let mut authority = None;
     let is_in_use = processes
         .iter()
         .any(|(name, _)| dir.join(name).join(CERTIFICATE).exists());
@@ -123,22 +125,23 @@ pub fn issue(dir: &Path, wanted: &Wanted) -> Result<Vec<String>, AuthorityError>
                 .iter()
                 .any(|renewed| renewed == name || renewed == "*");
         if is_new {
-            // Its key may be somewhere else. It is needed only here.
+            // Open the authority only when a certificate is needed, because its key may be stored elsewhere.
             let (ca, issuer) = match &mut authority {
                 Some(known) => known,
                 unknown => unknown.insert(open_authority(&dir.join(AUTHORITY), is_in_use, &mut changed)?),
             };
-            // A new certificate for the same key: so one file changes, and a process never reads half of a
-            // pair.
+            // Reuse an existing key. Then only one file changes, and a process never reads a mismatched key
+            // and certificate.
             let key = if has(KEY) {
                 read_key(&own.join(KEY))?
             } else {
-                // It would not fit the new key, if this were interrupted.
+                // Remove the old certificate first. After an interruption, it would not match the new key.
                 let _ = fs::remove_file(own.join(CERTIFICATE));
                 new_key(&own.join(KEY))?
             };
             let certificate = certificate(*holder, &hosts, wanted.days)?.signed_by(&key, issuer)?;
-            // While the authority is replaced, the file has both. The operator removes the old one at the end.
+            // While the authority is being replaced, `ca.pem` lists the old one and the new. The operator
+            // removes the old one at the end.
             let accepted = has(CA)
                 .then(|| files::read(&own.join(CA)))
                 .transpose()?
@@ -154,7 +157,8 @@ pub fn issue(dir: &Path, wanted: &Wanted) -> Result<Vec<String>, AuthorityError>
             let token = AccessToken(rand::random());
             tokens.0.retain(|line| line.name != *name);
             tokens.0.push(TokenLine::new(name, *role, &token));
-            // First, so that a token is known if there is one, whenever this is interrupted.
+            // Write the list before the token file, so that an interruption never leaves a token that the
+            // list lacks.
             write(&dir.join(TOKENS), &tokens.text(), PUBLIC)?;
             write(&own.join(TOKEN), &format!("{}\n", hex::encode(token.0)), SECRET)?;
             is_new = true;
@@ -166,7 +170,7 @@ pub fn issue(dir: &Path, wanted: &Wanted) -> Result<Vec<String>, AuthorityError>
         .filter(|(_, holder)| matches!(holder, Holder::Node(_)));
     for own in nodes.map(|(name, _)| dir.join(name)).chain([dir.to_owned()]) {
         let file = own.join(TOKENS);
-        // A node reads its files again when one of them has changed.
+        // Write only if the content differs, because a node reloads its files whenever one of them changes.
         if fs::read_to_string(&file).ok() != Some(tokens.text()) {
             write(&file, &tokens.text(), PUBLIC)?;
         }
@@ -174,7 +178,8 @@ pub fn issue(dir: &Path, wanted: &Wanted) -> Result<Vec<String>, AuthorityError>
     Ok(changed)
 }
 
-/// Where routers and nodes are found: what was wanted before, too, so that a renewal takes nothing away.
+/// Returns the hosts at which routers and nodes are reached, and saves them in the file `hosts`. Hosts from
+/// earlier runs are included, so that a renewal drops none.
 fn hosts(dir: &Path, wanted: &Wanted) -> Result<Vec<String>, AuthorityError> {
     let file = dir.join(HOSTS);
     let before = match file.exists() {
@@ -194,17 +199,18 @@ fn hosts(dir: &Path, wanted: &Wanted) -> Result<Vec<String>, AuthorityError> {
     Ok(hosts)
 }
 
-/// Every directory in `dir` that exists or is wanted, and who it is for.
+/// Returns the name and the holder of every process directory in `dir` that exists or is wanted.
 fn processes(dir: &Path, wanted: &Wanted, tokens: &Tokens) -> Vec<(String, Holder)> {
     let nodes = (0..IDS_MAX).filter_map(|id| {
-        let (name, id) = (format!("node{id}"), u8::try_from(id).ok()?);
+        let name = format!("node{id}");
+        let id = u8::try_from(id).ok()?;
         (id < wanted.nodes || dir.join(&name).exists()).then_some((name, Holder::Node(NodeId(id))))
     });
     let mut processes: Vec<(String, Holder)> = nodes.collect();
     processes.push(("router".to_owned(), Holder::Router));
     let always = Role::ALL.map(|role| (role.to_string(), role));
     let earlier = tokens.0.iter().map(|line| (line.name.clone(), line.role));
-    // A client may get another role than before.
+    // The wanted clients come before the earlier ones, so that a client can get a new role.
     for (name, role) in always.into_iter().chain(wanted.clients.clone()).chain(earlier) {
         if processes.iter().all(|(of, _)| *of != name) {
             processes.push((name, Holder::Client(role)));
@@ -213,7 +219,8 @@ fn processes(dir: &Path, wanted: &Wanted, tokens: &Tokens) -> Vec<(String, Holde
     processes
 }
 
-/// The authority in `dir`: its certificate, and what signs others. It is made if there is none, unless one `is_in_use`.
+/// Opens the authority in `dir`, and returns its certificate and its issuer. Creates a missing authority, but
+/// fails instead if certificates of an earlier one exist (`is_in_use`).
 fn open_authority(
     dir: &Path,
     is_in_use: bool,
@@ -227,10 +234,12 @@ fn open_authority(
         set_lifetime(&mut params, AUTHORITY_DAYS);
         params
     };
-    // Its last file.
+    // `ca.pem` is written last, so the authority is complete if that file exists.
     if dir.join(CA).exists() {
-        let (key, text) = (read_key(&dir.join(KEY))?, files::read(&dir.join(CA))?);
-        let (name, certificate) = (own_name(&key), CertificateDer::from_pem_slice(text.as_bytes()));
+        let key = read_key(&dir.join(KEY))?;
+        let text = files::read(&dir.join(CA))?;
+        let name = unique_name(&key);
+        let certificate = CertificateDer::from_pem_slice(text.as_bytes());
         let has_own_name =
             certificate.is_ok_and(|der| der.windows(name.len()).any(|part| part == name.as_bytes()));
         let name = if has_own_name { &name } else { AUTHORITY_NAME };
@@ -240,30 +249,32 @@ fn open_authority(
         return Err(AuthorityError::Elsewhere { dir: dir.to_owned() });
     }
     let key = new_key(&dir.join(KEY))?;
-    let params = params(&own_name(&key));
+    let params = params(&unique_name(&key));
     let text = params.self_signed(&key)?.pem();
     write(&dir.join(CA), &text, PUBLIC)?;
     changed.push(AUTHORITY.to_owned());
     Ok((text, Issuer::new(params, key)))
 }
 
-/// OpenSSL finds an authority by its name. While one replaces another, the two must not have the same.
-fn own_name(key: &KeyPair) -> String {
+/// Returns a name that is unique to the authority with this `key`. OpenSSL finds an authority by its name, so
+/// while one replaces another, their names must differ.
+fn unique_name(key: &KeyPair) -> String {
     format!("{AUTHORITY_NAME} {:08x}", crc32c::crc32c(key.public_key_raw()))
 }
 
 fn new_key(file: &Path) -> Result<KeyPair, AuthorityError> {
-    // Not P-384, the default: it makes each handshake slow.
+    // Use P-256, because the default, P-384, makes each handshake slow.
     let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
     write(file, &key.serialize_pem(), SECRET)?;
     Ok(key)
 }
 
 fn read_key(file: &Path) -> Result<KeyPair, AuthorityError> {
-    // The parser's error could quote the key.
+    // Discard the parser's error, which could quote the key.
     let key = KeyPair::from_pem(&files::read_secret(file)?);
     key.map_err(|_| {
-        let (file, problem) = (file.to_owned(), "has no private key in PEM format".to_owned());
+        let file = file.to_owned();
+        let problem = "has no private key in PEM format".to_owned();
         CredentialsError::Invalid { file, problem }.into()
     })
 }
@@ -277,13 +288,14 @@ fn certificate(holder: Holder, hosts: &[String], days: u32) -> Result<Certificat
     params
         .distinguished_name
         .push(DnType::CommonName, holder.to_string());
-    // RFC 5280, §4.2.1.1 and §4.2.1.2: the ids of the authority's key and of its own.
+    // Include the ids of the authority's key and of the certificate's own key (RFC 5280, §4.2.1.1 and
+    // §4.2.1.2).
     params.use_authority_key_identifier_extension = true;
     params.is_ca = IsCa::ExplicitNoCa;
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.extended_key_usages = match holder {
         Holder::Client(_) => vec![ExtendedKeyUsagePurpose::ClientAuth],
-        // They accept connections, and open some.
+        // Nodes and routers both accept and open connections.
         Holder::Node(_) | Holder::Router | Holder::AnyNode => {
             vec![
                 ExtendedKeyUsagePurpose::ServerAuth,
@@ -291,7 +303,7 @@ fn certificate(holder: Holder, hosts: &[String], days: u32) -> Result<Certificat
             ]
         }
     };
-    // Otherwise it would follow from the key.
+    // Draw a random serial number. The default would be derived from the key.
     params.serial_number = Some(rand::random::<u64>().into());
     set_lifetime(&mut params, days);
     Ok(params)
@@ -308,7 +320,7 @@ const SECRET: u32 = 0o600;
 /// The permissions of any other file.
 const PUBLIC: u32 = 0o644;
 
-/// Replaces a file as a whole: a running process may read it at any time.
+/// Replaces a file atomically, because a running process may read it at any time.
 fn write(file: &Path, text: &str, mode: u32) -> Result<(), AuthorityError> {
     let replace = || {
         let folder = replacement::folder_of(file);

@@ -1,4 +1,4 @@
-//! The credentials of this process, as they are on the disk now.
+//! The credentials of this process, which are reloaded when their files change.
 
 use super::files::{CredentialsError, Files, TOKENS, Version, read_tokens};
 use super::holder::Holder;
@@ -15,7 +15,7 @@ use std::{fmt, mem};
 
 /// How often the files are compared with what is in memory.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// How often a certificate that ends soon is reported.
+/// How often a certificate that expires soon is reported.
 const WARNING_INTERVAL: Duration = Duration::from_secs(12 * 60 * 60);
 
 /// The credentials of this process. Cheap to clone.
@@ -49,34 +49,34 @@ impl Credentials {
             dir: dir.clone(),
         });
         let weak = Arc::downgrade(&shared);
-        // A thread of its own: a disk that hangs must not stop connections.
+        // The watcher has a thread of its own, because a disk that hangs must not stop connections.
         let watcher = thread::Builder::new().name("credentials".to_owned());
         let started = watcher.spawn(move || Watcher::new(version).run(&weak));
         started.map_err(|why| CredentialsError::Read { file: dir, why })?;
         Ok(Credentials(shared))
     }
 
-    /// Who this process is.
+    /// The holder that this process's certificate names.
     pub fn holder(&self) -> Holder {
         self.0.holder
     }
 
-    /// The directory.
+    /// The directory from which the credentials are read.
     pub fn dir(&self) -> &Path {
         &self.0.dir
     }
 
-    /// For connections that this process opens.
+    /// The TLS configuration for connections that this process opens.
     pub(crate) fn client(&self) -> Arc<ClientConfig> {
         Arc::clone(&self.0.files().client)
     }
 
-    /// For connections that it accepts.
+    /// The TLS configuration for connections that this process accepts.
     pub(crate) fn server(&self) -> Arc<ServerConfig> {
         Arc::clone(&self.0.files().server)
     }
 
-    /// For HTTPS.
+    /// The TLS configuration for HTTPS, which requires no certificate of the client.
     pub(crate) fn https(&self) -> Arc<ServerConfig> {
         Arc::clone(&self.0.files().https)
     }
@@ -86,7 +86,7 @@ impl Credentials {
         self.0.files().token
     }
 
-    /// When the certificate that this process shows ends, in seconds since the Unix epoch.
+    /// When the certificate that this process presents expires, in seconds since the Unix epoch.
     pub fn expiry_seconds(&self) -> Option<u64> {
         self.0.files().expiry().map(|end| end.as_secs())
     }
@@ -108,18 +108,20 @@ impl Shared {
         Arc::clone(&self.files.lock())
     }
 
-    /// Reads the files, and keeps the old ones if the new ones cannot be used: then the error says why.
+    /// Reloads the files. If the new ones cannot be used, keeps the old ones and returns the reason.
     fn reload(&self) -> Result<(), String> {
         let dir = self.dir.display();
-        // By themselves: a revocation must not wait until somebody has mended the certificate. Where that is gone, the
-        // directory is being replaced, and a missing file says nothing.
+        // Reload the tokens separately, so that a revocation does not wait until a broken certificate is
+        // mended. If the certificate is gone, the directory is being replaced, and a missing `tokens` file
+        // revokes nothing.
         let tokens = read_tokens(&self.dir.join(TOKENS)).map_err(|error| error.to_string())?;
         if self.dir.join(super::files::CERTIFICATE).exists() {
             *self.tokens.lock() = tokens;
         }
         let files = Files::read(&self.dir).map_err(|error| error.to_string())?;
         if files.holder != self.holder {
-            let (new, own) = (files.holder, self.holder);
+            let new = files.holder;
+            let own = self.holder;
             return Err(format!(
                 "{dir} now has the certificate of {new}, and this is {own}"
             ));
@@ -129,7 +131,7 @@ impl Shared {
         Ok(())
     }
 
-    /// When the certificate or its authority ends, if that is soon.
+    /// When the certificate or its authority expires, if that is soon.
     fn end(&self) -> Option<End> {
         let left = self
             .files()
@@ -140,22 +142,22 @@ impl Shared {
     }
 }
 
-/// When a certificate ends.
+/// When a certificate expires.
 #[derive(Debug, PartialEq, Eq)]
 enum End {
     InDays(u64),
     Past,
 }
 
-/// Follows the files.
+/// Polls the files, reloads them when they change, and warns before the certificate expires.
 struct Watcher {
-    /// Of the files in memory.
+    /// The version of the files that are in memory.
     loaded: Version,
-    /// Of the files at the last check.
+    /// The version of the files at the last check.
     seen: Version,
-    /// Of files that cannot be used, once that is reported.
+    /// The version of the unusable files that were last reported.
     reported: Option<Version>,
-    /// When the end of the certificate was checked last.
+    /// When the certificate's expiry was last checked.
     end_checked: Option<Instant>,
 }
 
@@ -177,7 +179,7 @@ impl Watcher {
             }
             let file = shared.dir.join(super::files::CERTIFICATE);
             let what = format!("{}: the certificate or its authority", file.display());
-            match self.check_end(&shared, Instant::now()) {
+            match self.check_expiry(&shared, Instant::now()) {
                 Some(End::InDays(days)) => tracing::warn!("{what} ends in {days} days. Renew it"),
                 Some(End::Past) => tracing::error!("{what} has ended. Nobody accepts it: renew it"),
                 None => {}
@@ -187,10 +189,12 @@ impl Watcher {
         }
     }
 
-    /// Reads files that have changed. If they cannot be used, it tries again each time, and says why once.
+    /// Reloads the files if they have changed. Unusable files are tried again on each call, but the reason is
+    /// returned only once.
     fn reload(&mut self, shared: &Shared) -> Option<String> {
         let found = Version::of(&shared.dir);
-        // A file that is still being written changes once more.
+        // Wait until two checks see the same version, because a file that is still being written changes
+        // again.
         if mem::replace(&mut self.seen, found) != found || found == self.loaded {
             return None;
         }
@@ -201,8 +205,8 @@ impl Watcher {
         (self.reported.replace(found) != Some(found)).then_some(why)
     }
 
-    /// The end of the certificate, if it is soon and it is time to report it.
-    fn check_end(&mut self, shared: &Shared, now: Instant) -> Option<End> {
+    /// Returns when the certificate expires, if that is soon and a warning is due.
+    fn check_expiry(&mut self, shared: &Shared, now: Instant) -> Option<End> {
         if self
             .end_checked
             .is_some_and(|checked| now - checked < WARNING_INTERVAL)
@@ -276,7 +280,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let (credentials, mut watcher) = open(dir.path(), 10);
         let now = Instant::now();
-        let mut check = |after| watcher.check_end(&credentials.0, now + after);
+        let mut check = |after| watcher.check_expiry(&credentials.0, now + after);
         assert_matches!(check(Duration::ZERO), Some(End::InDays(9 | 10)));
         assert_eq!(check(WARNING_INTERVAL / 2), None);
         assert!(check(WARNING_INTERVAL).is_some());

@@ -34,9 +34,9 @@ pub(super) const KEY: &str = "key.pem";
 pub(super) const TOKEN: &str = "token";
 pub(super) const TOKENS: &str = "tokens";
 
-/// No such file is longer.
+/// The size limit of each file in the directory.
 const FILE_BYTES_MAX: usize = 1 << 20;
-/// A certificate that ends within this time is reported.
+/// A certificate that expires within this time is reported.
 const RENEW_BEFORE: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
 /// Why credentials cannot be used. No message has anything secret in it.
@@ -49,7 +49,7 @@ pub enum CredentialsError {
     /// Other users of the machine can read a secret. Change the permissions.
     #[error("others can read {0}. Run: chmod 600 {0}", file.display())]
     Exposed { file: PathBuf },
-    /// Other users of the machine can say who may do what. Change the permissions.
+    /// Other users of the machine can write the file, and so decide who may do what. Change the permissions.
     #[error("others can write {0}. Run: chmod go-w {0}", file.display())]
     Writable { file: PathBuf },
     /// A file does not hold what it should.
@@ -60,14 +60,15 @@ pub enum CredentialsError {
 /// The content of the directory.
 pub(super) struct Files {
     pub(super) holder: Holder,
-    /// For connections that this process opens.
+    /// The TLS configuration for connections that this process opens.
     pub(super) client: Arc<ClientConfig>,
-    /// For connections that it accepts: the other end needs a certificate.
+    /// The TLS configuration for connections that this process accepts. The other end needs a certificate.
     pub(super) server: Arc<ServerConfig>,
-    /// For HTTPS: the other end needs none.
+    /// The TLS configuration for HTTPS. The other end needs no certificate.
     pub(super) https: Arc<ServerConfig>,
     pub(super) token: Option<AccessToken>,
-    /// They say when the certificate or its authority ends.
+    /// The certificate chain. It and `verifier` are kept to find out when the certificate or its authority
+    /// expires.
     chain: Vec<CertificateDer<'static>>,
     verifier: Arc<dyn ClientCertVerifier>,
 }
@@ -92,7 +93,7 @@ impl Files {
         }
         let roots = Arc::new(roots);
         let chain = certificates(CERTIFICATE)?;
-        // The parser's error could quote the key.
+        // Discard the parser's error, which could quote the key.
         let key = PrivateKeyDer::from_pem_slice(read_secret(&file(KEY))?.as_bytes());
         let key = key.map_err(|_| invalid(KEY, "has no private key in PEM format"))?;
 
@@ -101,7 +102,7 @@ impl Files {
         let verifier = verifier
             .build()
             .map_err(|error| invalid(CA, &error.to_string()))?;
-        end_before(&*verifier, &chain, renewal_horizon())
+        expiry_before(&*verifier, &chain, renewal_horizon())
             .map_err(|error| invalid(CERTIFICATE, &format!("does not fit {CA}: {error}")))?;
         let holder = Holder::of(&chain[0]).ok_or_else(|| {
             invalid(
@@ -133,7 +134,8 @@ impl Files {
             .with_custom_certificate_verifier(Arc::new(any_node::Verifier(of_servers)))
             .with_client_auth_cert(chain.clone(), key)
             .map_err(unusable)?;
-        // Each connection shows its certificate: a resumed one could outlive it.
+        // Disable session resumption, so that each connection presents its certificate. A resumed session
+        // could outlive the certificate.
         accepting.session_storage = Arc::new(NoServerSessionStorage {});
         accepting.send_tls13_tickets = 0;
         client.resumption = Resumption::disabled();
@@ -156,29 +158,31 @@ impl Files {
         })
     }
 
-    /// When the certificate or its authority ends, if that is soon.
+    /// When the certificate or its authority expires, if that is soon.
     pub(super) fn ends(&self) -> Option<UnixTime> {
-        end_before(&*self.verifier, &self.chain, renewal_horizon())
+        expiry_before(&*self.verifier, &self.chain, renewal_horizon())
             .ok()
             .flatten()
     }
 
-    /// When the first certificate of the chain ends.
+    /// The earliest expiry of any certificate in the chain.
     pub(super) fn expiry(&self) -> Option<UnixTime> {
-        let ended_at = |time: &UnixTime| end_before(&*self.verifier, &self.chain, *time).ok().flatten();
-        // The verifier names one certificate that has ended, and another one may end earlier.
+        let ended_at = |time: &UnixTime| expiry_before(&*self.verifier, &self.chain, *time).ok().flatten();
+        // Repeat the check, because the verifier names only one expired certificate, and another may expire
+        // earlier.
         let never = UnixTime::since_unix_epoch(Duration::from_secs(u64::MAX));
         iter::successors(ended_at(&never), ended_at).last()
     }
 }
 
-/// A certificate that ends before this time is reported.
+/// Returns the renewal horizon: a certificate that expires before this time is reported.
 fn renewal_horizon() -> UnixTime {
     UnixTime::since_unix_epoch(Duration::from_secs(UnixTime::now().as_secs()) + RENEW_BEFORE)
 }
 
-/// When a certificate ends that is not valid any more at the time `then`.
-fn end_before(
+/// Verifies `chain` as of the time `then`. Returns the expiry of a certificate that has expired by then, or
+/// `None` if the chain is still valid.
+fn expiry_before(
     verifier: &dyn ClientCertVerifier,
     chain: &[CertificateDer<'static>],
     then: UnixTime,
@@ -192,14 +196,14 @@ fn end_before(
     }
 }
 
-/// Who the certificate in a file is for, if anybody.
+/// Returns the holder that the certificate in this file names, if any.
 #[cfg(any(test, feature = "authority"))]
 pub(super) fn holder_of(certificate: &Path) -> Option<Holder> {
     let text = read(certificate).ok()?;
     Holder::of(&CertificateDer::from_pem_slice(text.as_bytes()).ok()?)
 }
 
-/// Changes when one of the files does.
+/// A fingerprint of the credential files, which changes whenever one of them does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Version([Option<(u64, i64, i64)>; 5]);
 
@@ -212,20 +216,20 @@ impl Version {
     }
 }
 
-/// The cryptography of the crate `ring`: it needs only a C compiler.
+/// Returns the cryptography provider of the crate `ring`, which needs only a C compiler to build.
 #[expect(
     deprecated,
     reason = "it has no post-quantum key exchange; SECURITY.md says so"
 )]
 fn provider() -> CryptoProvider {
     CryptoProvider {
-        // Without P-384, which comes first by default, and is slow.
+        // Leave out P-384, which comes first by default, and is slow.
         kx_groups: vec![X25519, SECP256R1],
         ..rustls::crypto::ring::default_provider()
     }
 }
 
-/// A file that is missing has none.
+/// Reads a `tokens` file. A missing file counts as one without tokens.
 pub(super) fn read_tokens(file: &Path) -> Result<Tokens, CredentialsError> {
     if !file.exists() {
         return Ok(Tokens::default());
@@ -252,8 +256,8 @@ pub(super) fn read(path: &Path) -> Result<String, CredentialsError> {
     Ok(text.lines().flat_map(|line| [line.trim(), "\n"]).collect())
 }
 
-/// Reads a file that only its owner may read. If that is root, its group may read it, too: so do Kubernetes and
-/// others hand out secrets.
+/// Reads a file that only its owner may read. If the owner is root, the file's group may read it too, because
+/// that is how Kubernetes and others hand out secrets.
 pub(super) fn read_secret(path: &Path) -> Result<String, CredentialsError> {
     let metadata = fs::metadata(path).map_err(|why| CredentialsError::Read {
         file: path.to_owned(),

@@ -1,11 +1,11 @@
-//! Who a certificate is for.
+//! The holder of a certificate: a node, a router or a client.
 
 use crate::wire::Role;
 use katakv_core::NodeId;
 use rustls::pki_types::{CertificateDer, ServerName};
 use std::fmt;
 
-/// Who a certificate is for. Its DNS name says so.
+/// The process that a certificate is for, as given by the certificate's DNS name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Holder {
     /// `node-2.katakv`
@@ -35,7 +35,7 @@ impl Holder {
             .map(|id| Holder::Node(NodeId(id)))
             .or(client.map(Holder::Client))
             .unwrap_or(Holder::Router);
-        // One name for one holder: `node-02` and `node-+2` are nobody.
+        // Accept only the canonical name of a holder: `node-02` and `node-+2` name nobody.
         (holder.to_string() == name).then_some(holder)
     }
 

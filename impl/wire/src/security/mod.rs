@@ -1,4 +1,4 @@
-//! Who may connect, and what they may do.
+//! Authentication and authorization: who may connect, and what they may do.
 //!
 //! Every process has a directory with its credentials. Its certificate names it: `node-2.katakv`,
 //! `router.katakv`, `write.client.katakv`. All certificates of a cluster come from one authority.
@@ -7,11 +7,11 @@
 //! - `tokens.rs`: which access token gives which role
 //! - `files.rs`: reads the directory; `credentials.rs`: keeps it in memory, and reads it again when it
 //!   changes
-//! - `settings.rs`: who may go without
+//! - `settings.rs`: which process may run without credentials
 //! - `authority.rs`: makes credentials
 //!
-//! `stream` encrypts connections with them. Which role a request needs is in
-//! [`ClientRequest::role_needed`](crate::wire::ClientRequest::role_needed).
+//! `stream` encrypts connections with these credentials.
+//! [`ClientRequest::role_needed`](crate::wire::ClientRequest::role_needed) says which role a request needs.
 
 mod any_node;
 #[cfg(any(test, feature = "authority"))]

@@ -1,4 +1,4 @@
-//! Which process may go without credentials.
+//! The security settings, which decide whether a process may run without credentials.
 
 use super::{Credentials, CredentialsError, Holder};
 use crate::Address;
@@ -14,7 +14,8 @@ const REMINDER_INTERVAL: Duration = Duration::from_secs(10 * 60);
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 pub struct SecuritySettings {
-    /// The directory. Without one, connections are not encrypted, and everybody may do everything.
+    /// The directory with the credentials. Without one, connections are not encrypted, and everybody may do
+    /// everything.
     #[serde(deserialize_with = "unless_empty")]
     pub credentials: Option<PathBuf>,
     /// Serve other machines without credentials.
@@ -57,7 +58,8 @@ pub enum SecurityError {
 }
 
 impl SecuritySettings {
-    /// The credentials of a server, which is `own` and listens at `addresses`. `None` if it goes without.
+    /// Opens the credentials of the server `own`, which listens at `addresses`. Returns `None` if the server
+    /// may run without credentials and has none.
     ///
     /// # Errors
     /// [`SecurityError`]
@@ -83,7 +85,7 @@ impl SecuritySettings {
     }
 }
 
-/// Logs for ever that `address` is open to everybody, if it is.
+/// Logs a warning at intervals, for ever, if `address` is open to everybody. Otherwise returns at once.
 pub async fn warn_if_open(address: Address, credentials: Option<Credentials>) {
     while credentials.is_none() && !address.is_local() {
         tracing::warn!("INSECURE: anyone who reaches {address} can read and delete everything");
@@ -91,7 +93,8 @@ pub async fn warn_if_open(address: Address, credentials: Option<Credentials>) {
     }
 }
 
-/// The example names an empty directory, which stands for none.
+/// Deserializes an empty path as `None`. The example configuration has an empty path, which means no
+/// credentials.
 fn unless_empty<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<PathBuf>, D::Error> {
     let path = PathBuf::deserialize(deserializer)?;
     Ok((!path.as_os_str().is_empty()).then_some(path))

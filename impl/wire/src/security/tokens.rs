@@ -23,14 +23,15 @@ impl FromStr for AccessToken {
     }
 }
 
-/// The access tokens that a node accepts. It has only their hashes, so its disk gives nobody a role.
+/// The access tokens that a node accepts. The node stores only their hashes, so reading its disk gives nobody
+/// a role.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Tokens(pub(super) Vec<TokenLine>);
 
 /// One line of the file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct TokenLine {
-    /// Whose token it is, for people.
+    /// The name of the token's owner, for people to read.
     pub(super) name: String,
     pub(super) role: Role,
     hash: [u8; 32],
@@ -48,7 +49,9 @@ impl TokenLine {
 
     fn parse(line: &str) -> Option<TokenLine> {
         let mut words = line.split_whitespace();
-        let (name, role, hash) = (words.next()?, words.next()?, words.next()?);
+        let name = words.next()?;
+        let role = words.next()?;
+        let hash = words.next()?;
         words.next().is_none().then_some(())?;
         Some(TokenLine {
             name: name.to_owned(),
@@ -62,13 +65,14 @@ impl Tokens {
     /// The role that `token` gives, if any.
     pub(super) fn role(&self, token: &AccessToken) -> Option<Role> {
         let hash = hash(token);
-        // Not in constant time: how long it takes depends on the hash, which says nothing about other tokens.
+        // The comparison need not take constant time: its time depends on the hash, which reveals nothing
+        // about other tokens.
         let lines = self.0.iter().filter(|line| line.hash == hash);
         lines.map(|line| line.role).max()
     }
 
-    /// Parses the file. The error is the number of the first line that is wrong: a line may have a secret
-    /// that does not belong there.
+    /// Parses the file. The error is only the number of the first wrong line, because that line may hold a
+    /// secret by mistake.
     pub(super) fn parse(text: &str) -> Result<Tokens, usize> {
         let lines = text::entries(text).map(|(number, line)| TokenLine::parse(line).ok_or(number));
         lines.collect::<Result<Vec<_>, _>>().map(Tokens)

@@ -11,13 +11,13 @@ use std::io;
 use std::os::unix::fs::FileTypeExt;
 use std::path::{Path, PathBuf};
 
-/// Room for a token and comments.
+/// The size limit of a session file. It leaves room for a token and comments.
 const FILE_BYTES_MAX: usize = 64 << 10;
 
 /// Why a session's file cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum SessionFileError {
-    /// It cannot be read. Correct its permissions, or use another file.
+    /// The file cannot be read. Correct its permissions, or use another file.
     #[error("session file {}: cannot be read: {why}", path.display())]
     Read {
         /// The file.
@@ -25,7 +25,7 @@ pub enum SessionFileError {
         /// What the system reported.
         why: io::Error,
     },
-    /// It does not hold a token. Restore it, or delete it to start a new session that has seen nothing.
+    /// The file does not hold a token. Restore it, or delete it to start a new session that has seen nothing.
     #[error(
         "session file {}: {why}. Restore it, or delete it to start a new session that has seen nothing",
         path.display()
@@ -33,10 +33,10 @@ pub enum SessionFileError {
     Damaged {
         /// The file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// Why the file's content is not a token.
         why: TokenError,
     },
-    /// It cannot be replaced. It still holds the old token, which lacks what was seen since. Make the
+    /// The file cannot be replaced. It still holds the old token, which lacks what was seen since. Make the
     /// directory writable.
     #[error("session file {}: cannot be replaced: {why}. A token that was in it is still there", path.display())]
     Write {
@@ -56,7 +56,8 @@ pub fn load(path: &Path) -> Result<Session, SessionFileError> {
             kind @ (io::ErrorKind::InvalidData | io::ErrorKind::FileTooLarge) => {
                 let why =
                     format!("{why}. Restore it, or delete it to start a new session that has seen nothing");
-                let (path, why) = (path.to_owned(), io::Error::new(kind, why));
+                let path = path.to_owned();
+                let why = io::Error::new(kind, why);
                 return Err(SessionFileError::Read { path, why });
             }
             _ => {
@@ -73,7 +74,8 @@ pub fn load(path: &Path) -> Result<Session, SessionFileError> {
             "its token has version {found}, and katakv {} reads {VERSION}. Use the version of the program that wrote it",
             Release::OWN
         );
-        let (path, why) = (path.to_owned(), io::Error::new(io::ErrorKind::Unsupported, why));
+        let path = path.to_owned();
+        let why = io::Error::new(io::ErrorKind::Unsupported, why);
         return Err(SessionFileError::Read { path, why });
     }
     text.parse().map_err(|why| SessionFileError::Damaged {
@@ -94,7 +96,7 @@ pub fn store(path: &Path, session: &Session) -> Result<(), SessionFileError> {
         if fs::metadata(&target).is_ok_and(|file| file.file_type().is_char_device()) {
             return fs::write(&target, format!("{session}\n"));
         }
-        if must_stay(&target) {
+        if must_not_be_replaced(&target) {
             return Err(io::Error::other(
                 "it is a block device, or a link to something other than a file",
             ));
@@ -107,8 +109,9 @@ pub fn store(path: &Path, session: &Session) -> Result<(), SessionFileError> {
     })
 }
 
-/// Whether other programs need `target` to stay what it is. `/dev/stdin` is a link into `/proc`.
-fn must_stay(target: &Path) -> bool {
+/// Whether `target` must not be replaced, because other programs rely on it: a block device, a link to
+/// anything but a file, or a link into `/proc` such as `/dev/stdin`.
+fn must_not_be_replaced(target: &Path) -> bool {
     let kind = fs::metadata(target).map(|file| file.file_type());
     kind.is_ok_and(|kind| kind.is_block_device() || !kind.is_file() && target.is_symlink())
         || fs::read_link(target).is_ok_and(|to| to.starts_with("/proc"))
@@ -129,7 +132,8 @@ pub(super) fn target_of(path: &Path) -> PathBuf {
         .unwrap_or_else(|| path.to_owned())
 }
 
-/// The session file that `path` is a symbolic link to. A link must not lead to the loss of any other file.
+/// Returns the target of the symbolic link `path`, if that target is a session file. Any other target is
+/// ignored, so that a link never leads to overwriting an unrelated file.
 fn linked_session(path: &Path) -> Option<PathBuf> {
     // Unlike `canonicalize`, `is_file` obeys the system's rules against other users' links in /tmp.
     if !path.is_symlink() || !path.is_file() {

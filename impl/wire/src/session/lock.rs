@@ -76,7 +76,8 @@ fn try_lock(path: &Path) -> io::Result<Option<Lock>> {
     }))
 }
 
-/// `None` if the file exists but does not open, as while another command creates or deletes it.
+/// Creates or opens the lock file. Returns `None` if the file exists but cannot be opened, as while another
+/// command creates or deletes it.
 fn open(path: &Path) -> io::Result<Option<File>> {
     match File::create_new(path) {
         Ok(file) => {

@@ -6,11 +6,11 @@ use katakv_core::Partition;
 /// Why two sessions cannot be merged. Both are unchanged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MergeError {
-    /// They belong to different clusters.
+    /// The sessions belong to different clusters.
     #[error(transparent)]
     WrongCluster(#[from] WrongCluster),
-    /// They have seen more than two epochs of a partition, and no read has shown which writes survived.
-    /// Use `Client::merge`, which asks a replica.
+    /// The sessions have seen more than two epochs of a partition, and no read has shown which writes
+    /// survived. Use `Client::merge`, which asks a replica.
     #[error(
         "together the sessions have seen more than two epochs of {partition}, and some of it may be lost. Read \
          a key of {partition} under each of them, then merge again"

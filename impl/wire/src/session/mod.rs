@@ -22,7 +22,8 @@
 //! A client learns of a lost write when it next uses the partition, at the latest one write after that.
 //! `Client::confirm` checks every position at once, for a program that is about to end.
 //!
-//! `token` is the text, `file` keeps a session between two commands, `lock` lets them take turns, `merge` combines sessions.
+//! `token` prints and parses the text, `file` keeps a session between two commands, `lock` lets commands take
+//! turns at that file, and `merge` combines sessions.
 
 mod file;
 mod lock;
@@ -79,16 +80,16 @@ impl Session {
         self.token(partition).in_doubt
     }
 
-    /// Every position that it holds, of all partitions. Together they cover each write that it saw
-    /// acknowledged.
+    /// Every position that the session holds, in all partitions. Together they cover each write that the
+    /// session saw acknowledged.
     pub fn positions(&self) -> impl Iterator<Item = (Partition, EntryId)> {
         Partition::all()
             .flat_map(|partition| self.token(partition).positions().map(move |at| (partition, at)))
     }
 
-    /// Takes over what `other`, which began as a copy of this one, has seen of a partition since then.
+    /// Adopts the token that `other` has for `partition`. `other` must have begun as a copy of this session.
     pub fn take_over(&mut self, partition: Partition, other: &Session) {
-        // The copy has been bound to the same history, or to none.
+        // This cannot fail, because the copy is bound to the same history, or to none.
         let _ = other.history.map(|history| self.bind_cluster(history));
         *self.token_mut(partition) = other.token(partition);
     }
@@ -122,7 +123,7 @@ impl Session {
         self.seen[usize::from(partition.0)]
     }
 
-    /// As [`Session::token`], to advance it.
+    /// Like [`Session::token`], but lets the caller advance the token.
     pub fn token_mut(&mut self, partition: Partition) -> &mut Token {
         &mut self.seen[usize::from(partition.0)]
     }

@@ -20,7 +20,7 @@ pub const TOKEN_BYTES_MAX: usize = 1024;
 
 pub(super) const VERSION: &str = "kv1";
 
-/// The version of a token that a later program has written, such as `kv2`.
+/// Returns the version prefix of `text`, such as `kv2`, if a later release has written the token.
 pub(super) fn later_version(text: &str) -> Option<&str> {
     let (version, _) = text.split_once(':')?;
     let number: u8 = version.strip_prefix("kv")?.parse().ok()?;
@@ -30,13 +30,13 @@ pub(super) fn later_version(text: &str) -> Option<&str> {
 /// Why a text is not a token. Use the token as it was printed, or start a new session without one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TokenError {
-    /// It is longer than any token.
+    /// The text is longer than any token.
     #[error("it has {bytes} bytes, and a token has at most {TOKEN_BYTES_MAX}")]
     TooLong {
-        /// Its length.
+        /// The length of the text.
         bytes: usize,
     },
-    /// It has another version: perhaps a newer build printed it.
+    /// The text has another version: perhaps a newer build printed it.
     #[error("it does not begin with `{VERSION}:`, the only version of tokens that this build knows")]
     UnknownVersion,
     /// Characters are missing or changed.
@@ -162,7 +162,7 @@ fn skip(text: &mut &[u8], sign: u8) -> Option<()> {
     (*first == sign).then(|| *text = rest)
 }
 
-/// Up to 16 digits, in lower case.
+/// Parses up to 16 hexadecimal digits in lower case.
 fn hexadecimal(digits: &[u8]) -> Option<u64> {
     digits.iter().try_fold(0, |number, digit| match digit {
         b'0'..=b'9' => Some(number << 4 | u64::from(digit - b'0')),

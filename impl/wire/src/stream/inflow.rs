@@ -16,10 +16,11 @@ use tokio::io::{AsyncBufReadExt, AsyncRead, BufReader, ReadBuf};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-/// A reader that has been behind for so long has a backlog. That is noted again after each such time.
+/// A reader that has been behind for this long has a backlog. The backlog is noted again after each such
+/// interval.
 pub const BACKLOG_AFTER: Duration = Duration::from_millis(50);
 
-/// The bytes that arrive on one connection. Clones share what they know.
+/// Tracks when bytes arrive on one connection. Clones share their state.
 #[derive(Clone, Debug, Default)]
 pub struct Inflow(Arc<Shared>);
 
@@ -52,12 +53,12 @@ impl Inflow {
         Ok(!reader.fill_buf().await?.is_empty())
     }
 
-    /// When the last byte has arrived.
+    /// When the last byte arrived.
     pub fn heard_at(&self) -> Option<Instant> {
         self.0.times.lock().heard
     }
 
-    /// When bytes of a backlog have last arrived.
+    /// When bytes of a backlog last arrived.
     pub fn backlog_at(&self) -> Option<Instant> {
         self.0.times.lock().backlog
     }

@@ -1,9 +1,10 @@
 //! Looks up the addresses of host names.
 //!
-//! A lookup cannot be cancelled, and takes five seconds for each name server that is down. So a process has one lookup of a name
-//! at a time, on a thread that does not hold up its exit. A caller that gives up loses nothing: the next one waits for the same
-//! lookup. While lookups are slow or fail, the last addresses that were found serve. The system does not say
-//! reliably whether a failure is temporary, so every failure is taken to be.
+//! A lookup cannot be cancelled, and takes five seconds for each name server that is down. So a process runs
+//! only one lookup of a name at a time, on a thread that does not hold up its exit. A caller that gives up
+//! loses nothing: the next one waits for the same lookup. While lookups are slow or fail, callers get the
+//! addresses that were found last. The system does not say reliably whether a failure is temporary, so every
+//! failure is treated as temporary.
 
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -15,22 +16,23 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-/// For so long a caller waits for fresh addresses if there are earlier ones.
+/// How long a caller waits for fresh addresses before it falls back on earlier ones, if there are any.
 const SLOW_AFTER: Duration = Duration::from_millis(100);
 
-/// The error is a text, because several callers get it.
+/// The result of a lookup. The error is a string, because it is cloned for several callers.
 type Found = Result<Vec<SocketAddr>, String>;
 
 #[derive(Debug, Default)]
 struct Name {
-    /// Where the result of the lookup that runs will be.
+    /// The channel that will receive the result of the running lookup.
     running: Option<watch::Receiver<Option<Found>>>,
     earlier: Option<Vec<SocketAddr>>,
 }
 
 /// The addresses of the host `name`, with `port`.
 pub(super) async fn addresses(name: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
-    /// Each name is from a configuration or from the list of nodes, so there are few.
+    /// The state of each host and port. No entry is removed: each name is from a configuration or from the
+    /// list of nodes, so there are few.
     type ByHostAndPort = BTreeMap<(String, u16), Arc<Mutex<Name>>>;
     static NAMES: Mutex<ByHostAndPort> = Mutex::new(BTreeMap::new());
     let server = (name.to_owned(), port);
@@ -39,7 +41,8 @@ pub(super) async fn addresses(name: &str, port: u16) -> io::Result<Vec<SocketAdd
     find(&known, look_up).await
 }
 
-/// The result of the lookup that runs, or else of `look_up`.
+/// Waits for the running lookup of `name`, or starts `look_up` if there is none. Falls back on earlier
+/// addresses if the lookup is slow or fails.
 async fn find(
     name: &Arc<Mutex<Name>>,
     look_up: impl FnOnce() -> io::Result<Vec<SocketAddr>> + Send + 'static,

@@ -40,8 +40,8 @@ pub async fn accept(
     Ok(Some((reader, writer, Some(holder))))
 }
 
-/// Accepts a connection of somebody who needs no certificate: for HTTP, and for clients of Redis. With it comes the
-/// name by which the client has asked for this host, if it has.
+/// Accepts a connection that needs no client certificate: for HTTP, and for Redis clients. Also returns the
+/// server name that the client asked for in the TLS handshake, if any.
 pub async fn accept_anyone(
     socket: Socket,
     credentials: Option<&Credentials>,
@@ -56,8 +56,8 @@ pub async fn accept_anyone(
     Ok((encrypted(stream), name))
 }
 
-/// Goes on with a connection that this process has opened. With credentials, the other end must show the
-/// certificate of the given holder.
+/// Sets up a connection that this process has opened. With credentials, performs the TLS handshake, in which
+/// the other end must present the certificate of the given holder.
 pub async fn connect(
     socket: Socket,
     security: Option<&(Credentials, Holder)>,
@@ -73,7 +73,8 @@ pub async fn connect(
     Ok(encrypted(connected.map_err(failed)?))
 }
 
-/// Whether the other end did not accept the certificate of this process. Then it has read nothing else.
+/// Whether `error` says that the other end rejected this process's certificate. If so, the other end has read
+/// nothing else.
 pub fn is_certificate_rejected(error: &io::Error) -> bool {
     use rustls::AlertDescription::{
         AccessDenied, BadCertificate, CertificateExpired, CertificateRequired, CertificateRevoked,
@@ -107,8 +108,8 @@ where
     (Box::new(TlsReader(reader)), Box::new(writer))
 }
 
-/// Ends like a plain connection. TLS has a message of its own for the end, against truncation. Frames say how
-/// long they are, so nothing is cut off unnoticed.
+/// A TLS reader that treats a close without `close_notify` as a normal end, like a plain connection. TLS has
+/// that message to detect truncation. Frames carry their length, so truncation is noticed anyway.
 struct TlsReader<R>(R);
 
 impl<R: AsyncRead + Unpin> AsyncRead for TlsReader<R> {
@@ -124,11 +125,11 @@ impl<R: AsyncRead + Unpin> AsyncRead for TlsReader<R> {
     }
 }
 
-/// As with a plain connection, a write is done when the system has the bytes. TLS alone would keep some until
-/// the next write or a flush.
+/// A TLS writer that flushes each write. So, as on a plain connection, a write is done when the operating
+/// system has the bytes. TLS alone would buffer some until the next write or flush.
 struct TlsWriter<W> {
     writer: W,
-    /// How many bytes of the current write are encrypted, and not all with the system yet.
+    /// How many bytes of the current write are encrypted, but not yet fully flushed.
     encrypted: usize,
 }
 

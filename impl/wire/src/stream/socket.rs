@@ -13,8 +13,8 @@ use tokio::io::DuplexStream;
 use tokio::net::UnixStream;
 use tokio::time::timeout;
 
-/// After so long without an answer, an attempt to connect is begun anew. The system would try less and less often, and so notice
-/// late that the network is back.
+/// An attempt to connect is restarted after this long without an answer. The operating system would retry
+/// less and less often, and so notice late that the network is back.
 const CONNECT_AGAIN_AFTER: Duration = Duration::from_secs(2);
 
 pub enum Socket {
@@ -23,7 +23,7 @@ pub enum Socket {
     InProcess(DuplexStream),
 }
 
-/// What the error of [`Socket::connect`] contains if the host name was not resolved.
+/// The payload of an error of [`Socket::connect`] if the host name was not resolved.
 #[derive(Debug, thiserror::Error)]
 #[error(transparent)]
 pub(crate) struct Unresolved(io::Error);
@@ -48,7 +48,7 @@ impl Socket {
         connected.map(Socket::Tcp)
     }
 
-    /// How the ends of a Unix socket are called where an IP address is needed.
+    /// The placeholder for either end of a Unix socket, where an IP address is needed.
     pub fn this_machine() -> SocketAddr {
         (Ipv4Addr::LOCALHOST, 0).into()
     }
@@ -90,7 +90,7 @@ impl Socket {
     }
 }
 
-/// Connects to the first address that answers. Returns an error only if all have one.
+/// Connects to the first address that answers. Returns an error only if all addresses fail.
 async fn first_reachable(addresses: Vec<SocketAddr>) -> io::Result<Box<dyn TcpStream>> {
     let connect = |address| async move {
         loop {

@@ -3,8 +3,8 @@
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// 32 random bytes. A node knows only their SHA-256, and which role it gives. There is no `Display`, and
-/// `Debug` hides the bytes, so that no log and no error has them.
+/// A client's secret: 32 random bytes. A node knows only their SHA-256, and which role the token gives. There
+/// is no `Display`, and `Debug` hides the bytes, so that no log and no error has them.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AccessToken(pub(crate) [u8; 32]);
 

@@ -1,4 +1,5 @@
-//! What tells clusters apart: the id that an operator gives, and the bootstrap with which a cluster began.
+//! The ids that tell clusters apart: the id that an operator gives, and the id of the bootstrap with which a
+//! cluster began.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -22,11 +23,12 @@ pub struct HistoryId {
 }
 
 impl HistoryId {
-    /// All that the two know together. Fails if they name different histories.
+    /// Combines the two ids, keeping the bootstrap if either has one. Fails if they name different histories.
     pub fn merge(self, other: HistoryId) -> Result<HistoryId, WrongCluster> {
         let bootstraps = self.bootstrap.zip(other.bootstrap);
         if self.cluster != other.cluster || bootstraps.is_some_and(|(own, other)| own != other) {
-            let (own, other) = (self.cluster, other.cluster);
+            let own = self.cluster;
+            let other = other.cluster;
             return Err(WrongCluster { own, other });
         }
         let bootstrap = self.bootstrap.or(other.bootstrap);

@@ -30,9 +30,9 @@ pub enum Error {
     Conflict {
         /// The entry that was applied without effect.
         at: EntryId,
-        /// The place of the first condition that did not hold.
+        /// The index of the first condition that did not hold.
         condition: u32,
-        /// The version that its key has instead; `None` if the key does not exist.
+        /// The version that the condition's key has instead; `None` if the key does not exist.
         version: Option<EntryId>,
     },
     /// The entry had not reached the awaited level in time. It still may: wait again.
@@ -40,7 +40,7 @@ pub enum Error {
     NotYet {
         /// The entry.
         at: EntryId,
-        /// On how many replicas it is known to be durable.
+        /// On how many replicas the entry is known to be durable.
         copies: u8,
         /// The leader that said so.
         node: NodeId,
@@ -72,7 +72,7 @@ pub enum Error {
     NotANumber {
         /// The entry that was applied without effect.
         at: EntryId,
-        /// The place of the increment.
+        /// The index of the increment among the write's changes.
         op: u32,
     },
     /// The sum of an increment is out of the range of `i64`. Nothing was changed.
@@ -80,7 +80,7 @@ pub enum Error {
     Overflow {
         /// The entry that was applied without effect.
         at: EntryId,
-        /// The place of the increment.
+        /// The index of the increment among the write's changes.
         op: u32,
     },
     /// The values that a write extends would have more than 64 KiB. Nothing was changed. Read the value, and write the
@@ -89,10 +89,10 @@ pub enum Error {
     TooLong {
         /// The entry that was applied without effect.
         at: EntryId,
-        /// The place of the extension.
+        /// The index of the extension among the write's changes.
         op: u32,
     },
-    /// The client may not do this. Nothing was changed. Use credentials with the role that it names.
+    /// The client may not do this. Nothing was changed. Use credentials with the role `needed`.
     #[error(
         "permission denied: this needs the role `{needed}`. The access token gives it, which is the file `token` \
          among the credentials"
@@ -103,17 +103,19 @@ pub enum Error {
     },
 }
 
-/// What an unanswered operation has tried. It reads as a text for people.
+/// A description, for people, of the attempts that an unanswered operation has made.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Attempted {
     text: String,
-    /// Only known in the process that has made the attempts: a router sends just the text.
+    /// The cause of the failure. Only the process that made the attempts knows it, because a router sends
+    /// just the text.
     #[serde(skip)]
     pub cause: Option<Cause>,
 }
 
-/// A reason for an unanswered operation that calls for more than trying again. Of several, the first one counts.
+/// A reason for an unanswered operation that calls for more than trying again. If several apply, the first
+/// variant is reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Cause {
@@ -169,7 +171,8 @@ impl Error {
         }
     }
 
-    /// As [`Error::OutcomeUnknown`] if the request may have been executed, else as [`Error::Unavailable`].
+    /// Returns [`Error::OutcomeUnknown`] if the request may have been executed, and otherwise
+    /// [`Error::Unavailable`].
     pub fn unanswered(attempts: impl ToString, maybe_applied: bool) -> Error {
         let attempts = attempts.to_string();
         match maybe_applied {

@@ -10,8 +10,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};
 
-/// The tag of most frames. Their bytes never change: what is new gets a frame of its own, with a later version. See
-/// [`greeting`](super::greeting).
+/// The version tag of most frames. The encoding of these frames never changes: anything new gets a frame of
+/// its own, with a later version. See [`greeting`](super::greeting).
 pub const VERSION: u8 = 12;
 
 /// How long a frame may be, including the version.
@@ -41,9 +41,9 @@ pub enum FrameError {
     /// A frame that is too long.
     #[error("a frame of {bytes} bytes, where at most {max} are allowed")]
     TooLarge {
-        /// Its length.
+        /// The length of the frame.
         bytes: usize,
-        /// The longest one that is allowed.
+        /// The maximum length that is allowed.
         max: usize,
     },
     /// The other end speaks TLS, and this one does not. Give this one credentials.
@@ -77,8 +77,8 @@ pub fn encode_as<T: Serialize>(version: WireVersion, buffer: &mut Vec<u8>, value
     buffer[begin..counted].copy_from_slice(&length.to_le_bytes());
 }
 
-/// Empties a buffer whose frames are written. It gives back what large ones have taken: there may be many idle
-/// connections.
+/// Empties a buffer whose frames have been written. Frees the memory that large frames took, because there
+/// may be many idle connections.
 pub fn clear(buffer: &mut Vec<u8>) {
     buffer.clear();
     buffer.shrink_to(BUFFER_KEPT_BYTES);
@@ -108,7 +108,8 @@ pub struct AnyFrame {
 }
 
 impl AnyFrame {
-    /// Its value, which must be one that `version` has introduced.
+    /// Decodes the frame's value, whose type `version` has introduced. Fails if the frame has another
+    /// version.
     pub fn decode_as<T: DeserializeOwned>(&self, version: WireVersion) -> Result<T, FrameError> {
         match self.version == version {
             true => Ok(codec::decode(&self.value)?),
@@ -119,7 +120,7 @@ impl AnyFrame {
     }
 }
 
-/// As [`read_bounded`], where frames of several versions may come.
+/// Like [`read_bounded`], but accepts a frame of any version, and does not decode it.
 pub async fn read_any(
     from: &mut (impl AsyncRead + Unpin),
     bytes_max: usize,
@@ -137,7 +138,8 @@ async fn read_value(from: &mut (impl AsyncRead + Unpin), length: usize) -> Resul
     Ok(value)
 }
 
-/// As [`read`], through a buffer. It mostly has the whole frame, which is decoded there.
+/// Like [`read`], but through a buffer. The buffer usually holds the whole frame, which is then decoded in
+/// place.
 pub(crate) async fn read_buffered<T: DeserializeOwned>(
     from: &mut BufReader<impl AsyncRead + Unpin>,
 ) -> Result<Option<T>, FrameError> {
@@ -166,8 +168,8 @@ pub fn decode_buffered<T: DeserializeOwned>(
     Some(value)
 }
 
-/// The first half of [`read_bounded`]: reads what comes before the value, and returns the length of the value.
-/// For a reader that reserves memory before it reads the value.
+/// The first half of [`read_bounded`]: reads the frame's header, and returns the length of its value. This
+/// lets a reader reserve memory before it reads the value.
 pub async fn read_length(
     from: &mut (impl AsyncRead + Unpin),
     bytes_max: usize,
@@ -203,14 +205,14 @@ async fn read_header(
         });
     }
     let version = WireVersion(from.read_u8().await?);
-    // Where the version is, TLS has the low byte of a length.
+    // A TLS record has the low byte of its length where a frame has its version.
     match is_tls(length) && !(FIRST..=SPOKEN.newest).contains(&version) {
         true => Err(FrameError::Tls),
         false => Ok(Some((version, length - 1))),
     }
 }
 
-/// Whether what should be a length is the beginning of a TLS message: an alert or a handshake, version 3.
+/// Whether the bytes that were read as `length` begin a TLS record: an alert or a handshake, of version 3.
 fn is_tls(length: usize) -> bool {
     matches!(length & 0xffff, 0x0315 | 0x0316)
 }

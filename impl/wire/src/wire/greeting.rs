@@ -24,17 +24,17 @@ pub const FIRST: WireVersion = WireVersion(frame::VERSION);
 /// The tag of greetings, and of the frames about upgrades, health and the layout.
 pub const UPGRADES: WireVersion = WireVersion(13);
 
-/// The tag of a node's introduction, and of the names of its starts.
+/// The tag of the frames with a node's [`Introduction`](super::Introduction) and [`Starts`](super::Starts).
 pub const BOOTSTRAPS: WireVersion = WireVersion(15);
 
-/// What this program speaks. A new message, entry or file format gets a new version: see
+/// The wire versions that this program speaks. A new message, entry or file format gets a new version: see
 /// `CONTRIBUTING.md#compatibility`.
 pub const SPOKEN: WireVersions = WireVersions::only(BOOTSTRAPS);
 
-/// How long a greeting may be, or a hello.
+/// The maximum size of a greeting or a hello.
 pub const OPENING_BYTES_MAX: usize = 64;
 
-/// How long the frame after a greeting may be. An operator's request has up to two addresses.
+/// The maximum size of the frame after a greeting. An operator's request has up to two addresses.
 pub const REQUEST_BYTES_MAX: usize = 1024;
 
 /// A release of KataKV: major, minor and patch number.
@@ -42,11 +42,11 @@ pub const REQUEST_BYTES_MAX: usize = 1024;
 pub struct Release(pub [u16; 3]);
 
 impl Release {
-    /// The oldest one that this program talks to. Some earlier ones speak version 15 too, but lack requests that were
-    /// added without a new version.
+    /// The oldest release that this program talks to. Some earlier releases speak version 15 too, but lack
+    /// requests that were added without a new version.
     pub const OLDEST: Release = Release([0, 9, 0]);
 
-    /// That of this program.
+    /// The release of this program.
     pub const OWN: Release = Release([
         number(env!("CARGO_PKG_VERSION_MAJOR")),
         number(env!("CARGO_PKG_VERSION_MINOR")),
@@ -68,18 +68,18 @@ impl fmt::Display for Release {
     }
 }
 
-/// What a process says about its program. These bytes never change, so that any two programs can tell that they
-/// cannot talk.
+/// A process's announcement of its release and wire versions. The encoding never changes, so that any two
+/// programs can tell that they cannot talk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Greeting {
-    /// The versions that it speaks on this connection.
+    /// The versions that the sender speaks on this connection.
     pub speaks: WireVersions,
     /// The program's release.
     pub release: Release,
 }
 
 impl Greeting {
-    /// That of this program.
+    /// The greeting of this program.
     pub const OWN: Greeting = Greeting {
         speaks: SPOKEN,
         release: Release::OWN,

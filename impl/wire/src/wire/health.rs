@@ -1,4 +1,4 @@
-//! How nodes tell each other whether they are fit.
+//! The frames with which nodes ask each other about their health.
 //!
 //! The question goes with the messages to a peer. The answer comes back on the same connection, after the byte
 //! [`ANSWER_FOLLOWS`].
@@ -6,16 +6,17 @@
 use katakv_policy::health::{HealthFault, Vitals};
 use serde::{Deserialize, Serialize};
 
-/// See the module. The other bytes on the way back say whether the peer's disk is nearly full.
+/// The byte that precedes a [`HealthAnswer`] on the way back of a peer's connection. Other bytes in that
+/// direction say whether the peer's disk is nearly full.
 pub const ANSWER_FOLLOWS: u8 = 2;
 
-/// How long either frame may be.
+/// The maximum size of the frame of a question or an answer.
 pub const BYTES_MAX: usize = 256;
 
 /// A node asks a peer for its health and its time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HealthQuestion {
-    /// By the steady clock of the node that asks.
+    /// When the question was sent, by the steady clock of the node that asks.
     pub asked_ms: u64,
 }
 
@@ -24,7 +25,7 @@ pub struct HealthQuestion {
 pub struct HealthAnswer {
     /// The question, repeated.
     pub question: HealthQuestion,
-    /// What the machine's clock shows.
+    /// The time on the peer's machine, in milliseconds since the Unix epoch.
     pub unix_ms: u64,
     /// How the peer's disk is doing.
     pub vitals: Vitals,

@@ -9,11 +9,11 @@ use serde::{Deserialize, Serialize};
 pub enum Hello {
     /// A node will send [`NodeFrame`](super::NodeFrame)s.
     Peer {
-        /// Its cluster.
+        /// The sender's cluster.
         cluster: ClusterId,
-        /// The node.
+        /// The sending node.
         from: NodeId,
-        /// The node that it wants to reach.
+        /// The node that the sender wants to reach.
         to: NodeId,
     },
     /// A client or a router will send [`ClientFrame`](super::ClientFrame)s.

@@ -1,4 +1,4 @@
-//! What is said about the [`Layout`](crate::placement::Layout).
+//! The messages and requests about the [`Layout`](crate::placement::Layout).
 
 use super::Error;
 use super::health::HealthQuestion;
@@ -10,10 +10,11 @@ use serde::{Deserialize, Serialize};
 use std::num::NonZeroU64;
 use std::time::Duration;
 
-/// How long a node waits for news of the layout, before it answers without.
+/// How long a node waits for a newer layout before it answers with the one that it has.
 pub const LAYOUT_WAIT: Duration = Duration::from_secs(10);
 
-/// On the way back of a peer's connection: the layout follows, because that peer is removed.
+/// The byte that precedes a layout on the way back of a peer's connection. The layout is sent because that
+/// peer has been removed.
 pub const LAYOUT_FOLLOWS: u8 = 3;
 
 /// A frame among the messages to a peer.
@@ -31,15 +32,15 @@ pub enum PeerNote {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Unused {}
 
-/// What an operator wants. To ask twice is the same as to ask once.
+/// A change of the layout that an operator asks for. Each change is idempotent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LayoutChange {
-    /// A node with the next id, which holds nothing yet. If there is one at this address, that one gets `redis`, and is no longer
-    /// leaving.
+    /// Adds a node with the next id, which holds nothing yet. If a node already has this address, that node
+    /// gets the address `redis` instead, and is no longer leaving.
     Add {
-        /// Where the others reach it.
+        /// The address at which others reach the node.
         address: Address,
-        /// Where clients of Redis Cluster reach it, if they ask the nodes.
+        /// The address at which clients of Redis Cluster reach the node, if they connect to the nodes.
         redis: Option<Address>,
     },
     /// A node that holds nothing leaves for good. It is first marked, as by [`LayoutChange::Leave`].
@@ -48,11 +49,11 @@ pub enum LayoutChange {
     Move {
         /// The partition.
         partition: Partition,
-        /// The node that gives it up.
+        /// The node that gives the replica up.
         from: NodeId,
-        /// The node that gets it.
+        /// The node that gets the replica.
         to: NodeId,
-        /// How fast the leader copies what the partition has, at most.
+        /// The highest rate at which the leader copies the partition's data.
         bytes_per_second: Option<NonZeroU64>,
     },
     /// The move of a partition is undone, unless it is finished.
@@ -63,12 +64,13 @@ pub enum LayoutChange {
     Readdress {
         /// The node.
         node: NodeId,
-        /// Where the others reach it.
+        /// The address at which others reach the node.
         address: Address,
-        /// Where clients of Redis Cluster reach it. `None` leaves that as it is.
+        /// The address at which clients of Redis Cluster reach the node. `None` keeps the current one.
         redis: Option<Address>,
     },
-    /// A replica of the list's partition has found these nodes at the addresses of its configuration.
+    /// Corrects the listed addresses of these nodes. A replica of [`LISTING`] has found them at the addresses
+    /// in its own configuration.
     Correct(Vec<(NodeId, Address)>),
 }
 
@@ -83,7 +85,7 @@ impl LayoutChange {
         }
     }
 
-    /// The partition whose leader makes it.
+    /// The partition whose leader makes this change.
     pub fn partition(&self) -> Result<Partition, Error> {
         match *self {
             LayoutChange::Add { .. }

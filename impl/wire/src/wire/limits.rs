@@ -18,22 +18,23 @@ pub fn kib(bytes: usize) -> u32 {
     u32::try_from(bytes / 1024 + 1).unwrap_or(u32::MAX)
 }
 
-/// How many requests of one partition become one batch.
+/// The maximum number of requests in one batch of a partition.
 pub const BATCH_REQUESTS_MAX: usize = 1024;
 
-/// How many bytes of requests, by [`RequestBody::bytes`](katakv_core::RequestBody::bytes), become one batch.
+/// The maximum size of the requests in one batch, by [`RequestBody::bytes`](katakv_core::RequestBody::bytes).
 pub const BATCH_BYTES_MAX: usize = limits::REQUEST_BYTES_MAX;
 
-/// How many rolled-back entries one reply has.
+/// The maximum number of rolled-back entries in one reply.
 pub const QUARANTINE_ENTRIES_MAX: usize = 256;
-/// How many bytes of them, by [`Entry::bytes`], but at least one entry.
+/// The maximum size of the rolled-back entries in one reply, by [`Entry::bytes`]. The first entry is included
+/// even if it is larger.
 pub const QUARANTINE_BYTES_MAX: usize = 256 << 10;
 
 /// How many bytes of entries, by [`Entry::bytes`], an append may have.
 pub const APPEND_BYTES_MAX: usize = 4 << 20;
 
-/// No encoded record is longer: the entries of an append, and room for epochs, indexes, tags and lengths
-/// around them.
+/// The maximum size of an encoded record: the entries of an append, and room for the epochs, indexes, tags
+/// and lengths around them.
 pub const RECORD_BYTES_MAX: usize = APPEND_BYTES_MAX + 128;
 
 /// The longest key that a store takes.
@@ -74,7 +75,7 @@ pub enum LimitError {
         wire::frame::FRAME_BYTES_MAX
     )]
     Page {
-        /// What it takes.
+        /// The memory that the page takes.
         bytes: usize,
     },
     /// `append_bytes_max` would let a leader send what followers refuse. Correct the configuration.
@@ -85,15 +86,15 @@ pub enum LimitError {
     },
 }
 
-/// Whether a peer's message fits a record, and can be applied once it is committed. Its operations may be
-/// larger than this node accepts from clients: another node has checked them, and they may be committed
-/// already.
+/// Checks that a peer's message fits into a record, and can be applied once it is committed. The message's
+/// operations may be larger than this node accepts from clients: another node has checked them, and they may
+/// be committed already.
 pub fn check_message(message: &Message) -> Result<(), LimitError> {
     let entries = match message {
         Message::Append { entries, .. } => entries,
         Message::Snapshot { snapshot, .. } => {
             return match &snapshot.state {
-                // It came page by page, and each page was checked.
+                // A stored snapshot came page by page, and each page was checked.
                 SnapshotData::Stored(_) => Ok(()),
                 SnapshotData::Inline(_) => Err(LimitError::InlineSnapshot),
             };
@@ -136,7 +137,7 @@ pub fn check_message(message: &Message) -> Result<(), LimitError> {
     }
 }
 
-/// Whether a configuration keeps to these bounds.
+/// Checks that the configured `limits` keep to the bounds of this module.
 pub fn check_limits(limits: &Limits) -> Result<(), LimitError> {
     match limits.append_bytes_max {
         bytes if bytes as usize > APPEND_BYTES_MAX => Err(LimitError::AppendLimit { bytes }),

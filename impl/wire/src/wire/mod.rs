@@ -1,4 +1,4 @@
-//! What travels between nodes, routers and clients: frames on TCP connections.
+//! The frames that nodes, routers and clients exchange over TCP connections.
 //!
 //! A connection begins with a [`Hello`]. A peer connection then carries [`NodeFrame`]s in one direction. A
 //! client connection carries [`ClientFrame`]s one way and [`ServerFrame`]s the other. Replies come in any

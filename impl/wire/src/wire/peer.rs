@@ -1,4 +1,4 @@
-//! What nodes send to each other.
+//! The frames that nodes send to each other.
 
 use super::Items;
 use crate::span::{PARENTS_MAX, ParentSpan};
@@ -14,7 +14,7 @@ pub struct PeerFrame {
     pub partition: Partition,
     /// The message.
     pub message: Message,
-    /// The spans that its entries belong to.
+    /// The spans that the message's entries belong to.
     #[serde(deserialize_with = "spans")]
     pub spans: Vec<ParentSpan>,
 }
@@ -34,7 +34,7 @@ impl PeerFrame {
     }
 }
 
-/// The first frame after the hello. It comes again when it changes.
+/// The first frame after the hello. The sender repeats it whenever its content changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Introduction {
     /// What the sender's directory knows about the bootstrap.
@@ -43,7 +43,8 @@ pub struct Introduction {
     pub has_changed: bool,
 }
 
-/// The starts between which the following messages of a connection travel. A connection begins with the default.
+/// The starts (incarnations) of the sender and the receiver, to which the following messages of a connection
+/// belong. A connection begins with the default.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Starts {
     /// The start of the sender.
@@ -81,10 +82,10 @@ pub struct SnapshotFrame {
     pub part: SnapshotPart,
 }
 
-/// See [`SnapshotFrame`].
+/// The content of a [`SnapshotFrame`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SnapshotPart {
-    /// Pages follow.
+    /// The leader begins a transfer. Pages follow.
     Begin {
         /// The leader's epoch.
         epoch: Epoch,

@@ -1,8 +1,9 @@
 //! How a server tells a client that its requests make progress, so that the client does not send them again.
 //!
-//! A *sign of progress* is a [`ServerFrame`] with the id [`SIGN`]. A client need not know them, and does not greet. So it asks
-//! for signs by the ids of its requests, which begin at [`FIRST_ID`]. One bit of that id also asks for
-//! [`ClientReply::Bootstrap`], which a client of 0.9.0 could not decode.
+//! A *sign of progress* is a [`ServerFrame`] with the id [`SIGN`]. Not every client knows such signs, and a
+//! client sends no greeting. So a client asks for signs through the ids of its requests, which then begin at
+//! [`FIRST_ID`]. One bit of that id also asks for [`ClientReply::Bootstrap`], which a client of 0.9.0 could
+//! not decode.
 
 use super::{ClientReply, Error, ServerFrame};
 

@@ -1,4 +1,4 @@
-//! What a client is answered.
+//! The replies that a client gets.
 
 use super::Items;
 use super::{BootstrapId, ClusterId, ClusterStatus, Error, HistoryId, Status};
@@ -19,9 +19,9 @@ pub struct ServerFrame {
 pub enum ClientReply {
     /// A replica's answer, or why the node refuses any request now.
     Partition(Response),
-    /// How the node is.
+    /// The node's status.
     Status(Status),
-    /// How all nodes are, as far as they answer the router.
+    /// The status of each node that has answered the router.
     ClusterStatus(ClusterStatus),
     /// The request failed for good, or the router could not get an answer in time.
     Failed(Error),
@@ -40,15 +40,15 @@ pub enum ClientReply {
     },
     /// The elections that a node has won.
     Elected(Elections),
-    /// The node is about to close the connection. It has not executed any request that it has not answered
-    /// by now, and will not. Ask another one. The frame's number means nothing.
+    /// The node is about to close the connection. It has not executed any request that it has not answered by
+    /// now, and will not. Ask another node. The frame's id means nothing.
     GoAway,
     /// The responses that follow on this connection are of this bootstrap. Only a client that [asks](super::progress) gets this.
     Bootstrap(Option<BootstrapId>),
 }
 
 impl ClientReply {
-    /// How many bytes of keys, values and states of partitions it carries. The rest of a reply is small.
+    /// How many bytes of keys, values and partition states the reply carries. The rest of a reply is small.
     pub fn bytes(&self) -> usize {
         match self {
             ClientReply::Partition(response) => response.reply.bytes(),
@@ -66,7 +66,8 @@ impl ClientReply {
 pub struct Response {
     /// The cluster. It becomes part of the session's token.
     pub cluster: ClusterId,
-    /// So does the cluster's bootstrap. It travels in a frame of its own: see [`ClientReply::Bootstrap`].
+    /// The cluster's bootstrap, which also becomes part of the session's token. It travels in a frame of its
+    /// own: see [`ClientReply::Bootstrap`].
     #[serde(skip)]
     pub bootstrap: Option<BootstrapId>,
     /// The node that answered.
@@ -78,11 +79,12 @@ pub struct Response {
 impl Response {
     /// The history to which the positions in the answer belong.
     pub fn history(&self) -> HistoryId {
-        let (cluster, bootstrap) = (self.cluster, self.bootstrap);
+        let cluster = self.cluster;
+        let bootstrap = self.bootstrap;
         HistoryId { cluster, bootstrap }
     }
 
-    /// Why nothing was done, if so.
+    /// Why the replica refused the request, if it did.
     pub fn refused(&self) -> Option<Refusal> {
         match self.reply {
             Reply::Refused(refusal) => Some(refusal),
@@ -94,18 +96,18 @@ impl Response {
 /// The elections that a node has won, and in whose epochs it serves.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Elections {
-    /// Its cluster.
+    /// The node's cluster.
     pub cluster: ClusterId,
     /// The node.
     pub node: NodeId,
-    /// The epoch that it leads in, by partition.
+    /// Each partition that the node leads, with the epoch of that leadership.
     pub won: Vec<(Partition, Epoch)>,
 }
 
 /// Some rolled-back operations that a node keeps.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QuarantinePage {
-    /// Its cluster.
+    /// The node's cluster.
     pub cluster: ClusterId,
     /// The node.
     pub node: NodeId,

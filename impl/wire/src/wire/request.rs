@@ -1,4 +1,4 @@
-//! What a client asks.
+//! The requests that a client sends.
 
 use super::{AccessToken, ClusterId, Role, Wait};
 use crate::span::ParentSpan;
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 /// What a client sends.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClientFrame {
-    /// The client's number for the request. The reply carries the same.
+    /// The client's number for the request. The reply carries the same number.
     pub id: u64,
     /// The cluster that the request is for, if the client knows: a session names it. Any other cluster
     /// refuses it.
@@ -17,7 +17,7 @@ pub struct ClientFrame {
     pub token: Option<AccessToken>,
     /// The request.
     pub request: ClientRequest,
-    /// The span that it belongs to.
+    /// The span that the request belongs to.
     pub span: Option<ParentSpan>,
 }
 
@@ -81,7 +81,7 @@ impl ClientRequest {
         }
     }
 
-    /// The leader to which it is to be forwarded, if any.
+    /// The leader to which this request is to be forwarded, if any.
     pub fn forward_to(&self) -> Option<NodeId> {
         match self {
             ClientRequest::Partition {
@@ -93,7 +93,8 @@ impl ClientRequest {
         }
     }
 
-    /// As [`ClientRequest::forward_to`], and makes it a request for whoever gets it. So it is forwarded only once.
+    /// Like [`ClientRequest::forward_to`], but also removes the leader from the request, so that the request
+    /// is forwarded only once.
     pub fn take_forward_to(&mut self) -> Option<NodeId> {
         let leader = self.forward_to()?;
         if let ClientRequest::Partition { wait, .. } = self {
@@ -102,7 +103,7 @@ impl ClientRequest {
         Some(leader)
     }
 
-    /// The partition that it concerns, if any.
+    /// The partition that the request concerns, if any.
     pub fn partition(&self) -> Option<Partition> {
         match self {
             ClientRequest::Partition { partition, .. }
@@ -113,10 +114,11 @@ impl ClientRequest {
         }
     }
 
-    /// The role that it needs. `None` if any certificate of the cluster is enough. Only nodes check it.
+    /// The role that the request needs, or `None` if any certificate of the cluster is enough. Only nodes
+    /// check the role.
     pub fn role_needed(&self) -> Option<Role> {
         match self {
-            // Routers ask for these themselves, and have no role.
+            // Routers send these requests themselves, and have no role.
             ClientRequest::Status | ClientRequest::Watch { .. } => None,
             ClientRequest::Partition { body, .. } => Some(match body {
                 RequestBody::Read { .. }
@@ -131,14 +133,14 @@ impl ClientRequest {
                 | RequestBody::Idempotent { .. }
                 | RequestBody::Register => Role::Write,
             }),
-            // These concern all keys of a partition, or who leads it.
+            // These requests concern all keys of a partition, or its leadership.
             ClientRequest::Quarantine { .. }
             | ClientRequest::SnapshotPage { .. }
             | ClientRequest::TransferLeadership { .. } => Some(Role::Admin),
         }
     }
 
-    /// Whether it can ever be executed. Nodes and routers check every request.
+    /// Checks that the request can ever be executed. Nodes and routers check every request.
     pub fn check(&self) -> Result<(), InvalidRequest> {
         match self {
             ClientRequest::Partition { partition, body, .. } => body.check(*partition),

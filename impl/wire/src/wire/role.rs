@@ -1,4 +1,4 @@
-//! What a client may do.
+//! The roles, which say what a client may do.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;

@@ -1,33 +1,33 @@
-//! What nodes say of themselves.
+//! The status that nodes report about themselves.
 
 use super::ClusterId;
 use katakv_core::{EntryId, Epoch, Index, Membership, NodeId, Partition};
 use serde::{Deserialize, Serialize};
 
-/// What the nodes of a cluster say of themselves.
+/// The status of all nodes of a cluster, as they report it themselves.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterStatus {
     /// Each node's status, by node id; `None` if it did not answer.
     pub nodes: Vec<Option<Status>>,
-    /// Why the others did not answer.
+    /// Why the nodes without a status did not answer.
     pub failures: Vec<String>,
 }
 
 /// A node's status.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Status {
-    /// Its cluster.
+    /// The node's cluster.
     pub cluster: ClusterId,
     /// The node.
     pub node: NodeId,
-    /// What its files take.
+    /// The disk space that the node's files take.
     pub disk_usage: DiskUsage,
-    /// Its partitions, in order.
+    /// The status of each partition that the node holds, in order.
     pub partitions: Vec<PartitionStatus>,
 }
 
 impl Status {
-    /// About how much memory it takes.
+    /// An estimate of the memory that the status takes.
     pub(super) fn bytes(&self) -> usize {
         let of = |partition: &PartitionStatus| {
             size_of::<PartitionStatus>() + partition.followers.len() * size_of::<FollowerLag>()
@@ -36,14 +36,14 @@ impl Status {
     }
 }
 
-/// What a node's files take, in bytes.
+/// The disk space that a node's files take, in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DiskUsage {
     /// The files of the WAL.
     pub wal: u64,
     /// The files of the store.
     pub store: u64,
-    /// What is free on the disk; `None` if the system does not say.
+    /// The free space on the disk; `None` if the system does not report it.
     pub free: Option<u64>,
 }
 
@@ -52,42 +52,43 @@ pub struct DiskUsage {
 pub struct PartitionStatus {
     /// The partition.
     pub partition: Partition,
-    /// Its epoch.
+    /// The replica's epoch.
     pub epoch: Epoch,
     /// The leader, as far as the replica knows.
     pub leader: Option<NodeId>,
-    /// For how long it has known this leader, or none, in milliseconds.
+    /// For how long the replica has known this leader, or no leader, in milliseconds.
     pub leader_for_ms: u64,
-    /// Whether it leads and accepts writes.
+    /// Whether the replica leads and accepts writes.
     pub serving: bool,
-    /// The last entry in its log.
+    /// The last entry in the replica's log.
     pub last: EntryId,
-    /// How far its log is durable here.
+    /// The index up to which the replica's log is synced.
     pub durable: Index,
     /// How far the log is known to be committed.
     pub commit: Index,
     /// The last entry applied.
     pub applied: EntryId,
-    /// Whether it is a voter, or being rebuilt.
+    /// Whether the replica is a voter, or is being rebuilt.
     pub membership: Membership,
-    /// Whether it has restarted, and waits to hear from its peers what it had promised. It does not vote or
-    /// acknowledge until then.
+    /// Whether the replica is in its rollback check: it has restarted, and waits to hear from its peers what
+    /// it had promised. It does not vote or acknowledge until then.
     #[serde(rename = "recalling")]
     pub checks_rollback: bool,
-    /// If it leads: how many entries are acknowledged at level `leader` and not committed. A failover may
-    /// truncate them.
+    /// If the replica leads: how many entries are acknowledged at level `leader` and not committed. A
+    /// failover may truncate them.
     pub unreplicated: u64,
-    /// If it leads: how far each follower is behind.
+    /// If the replica leads: how far each follower is behind.
     pub followers: Vec<FollowerLag>,
 }
 
 impl PartitionStatus {
-    /// Whether the replica votes and acknowledges entries. Not while it is rebuilt, or has just restarted.
+    /// Whether the replica votes and acknowledges entries. It does neither while it is being rebuilt, or
+    /// during its rollback check.
     pub fn counts(&self) -> bool {
         self.membership.is_voter() && !self.checks_rollback
     }
 
-    /// A follower that knows no leader.
+    /// Returns an example for tests: the status of a follower that knows no leader.
     #[cfg(any(test, feature = "test-support"))]
     pub fn example(partition: Partition, epoch: katakv_core::Epoch) -> PartitionStatus {
         use katakv_core::Index;
@@ -114,7 +115,7 @@ impl PartitionStatus {
 pub struct FollowerLag {
     /// The follower.
     pub node: NodeId,
-    /// How many entries it is not known to have on its disk.
+    /// How many entries the follower is not known to have on its disk.
     pub entries: u64,
     /// About how many bytes these entries take.
     pub bytes: u64,

@@ -1,5 +1,5 @@
-//! What is asked and answered about upgrades and about the layout. A connection carries one such request after its greetings, and the
-//! reply.
+//! The requests and replies about upgrades and about the layout. After its greetings, a connection carries
+//! one such request and its reply.
 
 use super::greeting::Greeting;
 use super::{AccessToken, ClusterId, Error, LayoutChange};
@@ -24,33 +24,36 @@ pub struct UpgradeFrame {
 /// What an operator asks about versions, the layout and health.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum UpgradeRequest {
-    /// A node answers for itself, a router for all nodes.
+    /// Asks which versions are in use. A node answers for itself, a router for all nodes.
     Versions,
     /// Never run a program without this version again. Nodes only; it needs the role `admin`.
     Promise(WireVersion),
     /// Finish the upgrade. Routers only.
     Finish,
-    /// The same, although this node may not answer.
+    /// Like `Finish`, but does not need an answer from this node.
     FinishWithout(NodeId),
     /// Use a version that every node has promised, except one that is about to leave. Nodes only; it needs the role `admin`.
     Use(WireVersion),
-    /// The layout.
+    /// Asks for the layout.
     Layout {
         /// A node waits until the layout's version is later than this one, but not for long.
         later_than: Option<u64>,
     },
-    /// To the leader that makes the change, or to a router. It needs the role `admin`.
+    /// Changes the layout. The request goes to the leader that makes the change, or to a router. It needs the
+    /// role `admin`.
     Change(LayoutChange),
-    /// What keeps replicas from counting. A node answers for itself, a router for all nodes.
+    /// Asks what keeps replicas from counting towards quorums. A node answers for itself, a router for all
+    /// nodes.
     Hindrances,
-    /// Who cannot take over. A node answers for itself, a router for all nodes. 0.9.0 asks this when
-    /// `HealthReportsWithScrubs` has failed.
+    /// Asks which replicas cannot take over the leadership. A node answers for itself, a router for all
+    /// nodes. Release 0.9.0 asks this when `HealthReportsWithScrubs` has failed.
     HealthReports,
     /// As `HealthReports`, with what each node's scrub has found.
     HealthReportsWithScrubs,
-    /// Whether the node refuses to serve, because it has damage that no read notices. Nodes only.
+    /// Asks whether the node refuses to serve, because it has damage that no read notices. Nodes only.
     SuspectsOldValues,
-    /// Whether the node has such damage, even if it serves, or a damaged table that may hide it. Nodes only; 0.9.0 closes the connection.
+    /// Asks whether the node has damage that no read notices, even if it serves, or a damaged table that may
+    /// hide such damage. Nodes only; a node of 0.9.0 closes the connection.
     MayHoldOldValues,
 }
 
@@ -69,7 +72,7 @@ pub enum UpgradeReply {
     Refused(Refusal),
     /// The answer to `Hindrances`, by node.
     Hindrances(Vec<Hindrances>),
-    /// How a `Layout` is sent.
+    /// The form in which a `Layout` reply is sent. The receiver converts it back.
     WholeLayout(ClusterId, Box<WholeLayout>),
     /// The answer to `HealthReports`, by node.
     HealthReports(Vec<HealthReport>),
@@ -109,7 +112,7 @@ pub struct ScrubReport {
     pub damaged: Vec<String>,
 }
 
-/// Who cannot take over, as one node sees it.
+/// One node's view of which peers and followers cannot take over the leadership.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HealthReport {
     /// The node that reports.
@@ -118,8 +121,8 @@ pub struct HealthReport {
     pub peers: Vec<(NodeId, TransferBlocker)>,
     /// Each partition that the node serves, with the followers whose replicas have a transfer blocker.
     pub followers: Vec<(Partition, Vec<(NodeId, TransferBlocker)>)>,
-    /// `None` if the node does not scrub, or does not say. The released bytes of a health report have no room
-    /// for this.
+    /// The findings of the node's scrub, or `None` if the node does not scrub or does not say. The field is
+    /// not serialized, because the released encoding of a health report has no room for it.
     #[serde(skip)]
     pub scrub: Option<ScrubReport>,
 }
@@ -130,7 +133,8 @@ impl HealthReport {
         self.scrub.as_ref().is_some_and(|scrub| !scrub.damaged.is_empty())
     }
 
-    /// Stands for a node that has not answered. That must not look like a node with nothing to report.
+    /// Returns the report that stands for a node that has not answered. Such a node must not look like one
+    /// with nothing to report.
     pub fn of_silent(node: NodeId) -> HealthReport {
         HealthReport {
             node,
@@ -141,40 +145,41 @@ impl HealthReport {
     }
 }
 
-/// What keeps the replicas of a node from counting. Each text names the other nodes, and says what the operator can do.
+/// The reasons why a node's replicas do not count towards quorums. Each text names the other nodes, and says
+/// what the operator can do.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hindrances {
     /// The node that reports.
     pub node: NodeId,
-    /// They wait for an answer.
+    /// Set if the node's replicas wait for an answer from other nodes.
     pub waits: Option<String>,
-    /// They have met another history.
+    /// Set if the node's replicas have stopped because they have met another history.
     pub stopped: Option<String>,
 }
 
-/// Which program a node runs, and which version it uses. With them come its health fault, its clock and its
-/// TTL keys.
+/// The program that a node runs, and the wire version that it uses. Also carries the node's health fault, its
+/// clock and its numbers of keys with a TTL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct NodeVersions {
-    /// Its cluster.
+    /// The node's cluster.
     pub cluster: ClusterId,
     /// The node.
     pub node: NodeId,
-    /// Its program.
+    /// The release and wire versions of the node's program.
     pub program: Greeting,
-    /// What it has promised, and what it uses.
+    /// The version that the node has promised, and the version that it uses.
     pub state: UpgradeState,
-    /// What keeps it from leading.
+    /// The fault that keeps the node from leading, if any.
     pub health_fault: Option<HealthFault>,
-    /// What the clock of its machine shows, in milliseconds since the Unix epoch.
+    /// The time on the node's machine, in milliseconds since the Unix epoch.
     pub unix_ms: Option<u64>,
-    /// How many keys with a TTL it has of each partition.
+    /// How many keys with a TTL the node has in each partition.
     pub ttl_keys: Option<[u32; PARTITIONS as usize]>,
 }
 
 impl NodeVersions {
-    /// Those of a node that runs this program.
+    /// Returns the versions of a node that runs this program.
     pub fn own(
         cluster: ClusterId,
         node: NodeId,
@@ -203,7 +208,7 @@ pub struct ClusterVersions {
     pub router: Option<Greeting>,
     /// By node id: what the node has said, or why it did not answer.
     pub nodes: Vec<Result<NodeVersions, String>>,
-    /// Those of them that were removed. They were not asked, and nothing waits for them.
+    /// The nodes that were removed. They were not asked, and nothing waits for them.
     pub removed: Vec<NodeId>,
 }
 
@@ -220,7 +225,7 @@ pub enum UpgradeStep {
 }
 
 impl ClusterVersions {
-    /// What the nodes themselves have answered.
+    /// Collects the answers that the nodes have given directly, without a router.
     pub fn of(nodes: Vec<Result<NodeVersions, String>>, removed: Vec<NodeId>) -> ClusterVersions {
         ClusterVersions {
             router: None,
@@ -235,7 +240,8 @@ impl ClusterVersions {
         nodes.filter(|(id, _)| !self.removed.contains(id))
     }
 
-    /// What is missing until every node uses the newest version that one of them speaks. `None` if no node has answered.
+    /// Returns the next step towards every node using the newest version that any of them speaks. Returns
+    /// `None` if no node has answered.
     pub fn next_step(&self) -> Option<UpgradeStep> {
         let mut known = self.nodes.iter().flatten();
         let newest = known.clone().map(|node| node.program.speaks.newest).max()?;
@@ -253,6 +259,7 @@ impl ClusterVersions {
         })
     }
 
+    /// Describes the `nodes` that an upgrade waits for, like this:
     /// `n1, which runs 0.9.0 (version 12 to 15), and for n2, which does not answer`.
     pub fn describe(&self, nodes: &[NodeId]) -> String {
         let one = |id: &NodeId| match &self.nodes[usize::from(id.0)] {

@@ -10,9 +10,10 @@ use std::time::Duration;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "u32", into = "u32")]
 pub enum Wait {
-    /// The replica waits so long before it answers `NotCaughtUp` or `NotYet`.
+    /// The replica waits up to this long before it answers `NotCaughtUp` or `NotYet`.
     UpTo(u32),
-    /// The same, but a replica that may be far behind refuses a read as `Busy`, because the client can ask another one.
+    /// Like `UpTo`, but a replica that may be far behind refuses a read as `Busy`, because the client can ask
+    /// another one.
     IfCurrent(u32),
     /// The node passes the request on to a leader that the client cannot reach. If it cannot, its own replica answers.
     AtLeader {
@@ -25,14 +26,14 @@ pub enum Wait {
 
 const IF_CURRENT_BIT: u32 = 1 << 31;
 const AT_LEADER_BYTE: u8 = 0x46;
-/// About 13 days. A longer time would look like another variant.
+/// The longest time that `UpTo` can encode, about 13 days. A longer time would look like another variant.
 const UP_TO_MS_MAX: u32 = u32::from_be_bytes([AT_LEADER_BYTE, 0, 0, 0]) - 1;
 
 impl Wait {
     /// The replica answers at once.
     pub const NONE: Wait = Wait::UpTo(0);
 
-    /// The time.
+    /// How long the replica may wait, in milliseconds.
     pub fn ms(self) -> u32 {
         match self {
             Wait::UpTo(ms) | Wait::IfCurrent(ms) => ms,
@@ -40,7 +41,7 @@ impl Wait {
         }
     }
 
-    /// The time.
+    /// How long the replica may wait.
     pub fn duration(self) -> Duration {
         Duration::from_millis(self.ms().into())
     }

@@ -1,4 +1,4 @@
-//! What a process knows of the layout, from its own replicas and from the copies of others.
+//! The layout as one process knows it, from its own replicas and from the copies of other processes.
 
 use super::{Held, Layout};
 use crate::Address;
@@ -16,7 +16,7 @@ pub struct KnownLayout {
     disputed: Arc<Mutex<Disputed>>,
 }
 
-/// The latest versions of which two copies have said different things. One of the two is damaged.
+/// The latest versions at which two copies of the layout have disagreed. One of those two copies is damaged.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Disputed {
     pub list: Option<u64>,
@@ -35,7 +35,7 @@ impl Disputed {
 }
 
 impl KnownLayout {
-    /// Begins with the nodes of a configuration.
+    /// Starts with the layout that the configured `nodes` describe.
     pub fn new(nodes: &Nodes) -> KnownLayout {
         KnownLayout {
             layout: Arc::new(Watched::new(Layout::of(nodes))),
@@ -48,7 +48,7 @@ impl KnownLayout {
         *self.disputed.lock()
     }
 
-    /// Nobody can change it while the result is kept.
+    /// Returns the current layout. Nobody can change it while the guard is held.
     pub fn now(&self) -> RecursiveRwLockReadGuard<'_, Layout> {
         self.layout.now()
     }
@@ -58,7 +58,7 @@ impl KnownLayout {
         self.layout.until(holds).await;
     }
 
-    /// Takes over whatever is newer in `other`.
+    /// Adopts the parts of `other` that are newer, and records where the two copies disagree.
     pub fn merge(&self, other: &Layout) {
         self.layout.change(|own| {
             let mut disputed = self.disputed.lock();
@@ -70,13 +70,14 @@ impl KnownLayout {
         });
     }
 
-    /// A replica of `partition` has committed `group`.
+    /// Updates the layout after a replica of `partition` has committed `group`.
     pub fn committed(&self, partition: Partition, group: &Group) {
         let Members { replicas, moving } = group.members;
         let list = (partition == LISTING).then(|| notes::list_of(group)).flatten();
         let noted = notes::marks_of(partition, Some(group)).version;
         self.layout.change(|own| {
-            let (place, at) = (usize::from(partition.0), group.at);
+            let place = usize::from(partition.0);
+            let at = group.at;
             let (held, mut disputed) = (Held { at, replicas, moving }, self.disputed.lock());
             disputed.compare_members(place, own.partitions[place], held);
             list.iter()
