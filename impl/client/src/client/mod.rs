@@ -1,7 +1,7 @@
 //! The client: sends operations to a cluster, directly or through a router, and advances the caller's
 //! session.
 //!
-//! It promises:
+//! The client promises:
 //! - An acknowledged write is in the session. A read in the session includes it, or fails with LOST.
 //! - A write is executed once, however often it had to be sent. If nobody answers in time, the error says
 //!   whether the write may have been executed.
@@ -39,14 +39,15 @@
 //! [`ClientOptions`]. Do not put your own retry loop around a write that is not idempotent, such as an
 //! increment: each call is a new write.
 //!
-//! A request takes this way:
+//! A request passes through these modules:
 //! - `operations/`: a method of [`Client`] makes the request, and turns the reply into a result and an
 //!   advance of the session;
 //! - `routing/`: [`Cluster`] finds the node that can answer, or leaves that to a router, whose own `Cluster`
 //!   does the same;
-//! - `connection/`, in the crate below: carries the request, and says whether it can have arrived when there is no reply.
+//! - `connection/`, in the crate below: carries the request, and says whether it can have arrived when there
+//!   is no reply.
 //!
-//! `admin/` has what operators ask for.
+//! `admin/` has the requests of operators.
 
 pub(crate) mod admin;
 mod operations;

@@ -1,4 +1,5 @@
-//! Changes of a cluster's nodes and placement. The leader of a partition makes each, so it is found as for a write.
+//! Requests that change a cluster's nodes or placement. A partition's leader makes each change, so the client
+//! searches for that leader as it does for a write.
 
 use crate::client::operations::Client;
 use crate::client::routing::cluster::Cluster;
@@ -10,20 +11,23 @@ use katakv_wire::placement::Layout;
 use katakv_wire::wire::{Error, LayoutChange, UpgradeReply, UpgradeRequest};
 
 impl Cluster {
-    /// Asks the leader once for `change`, and returns the layout that is known then.
+    /// Finds the leader and sends it `change`, without waiting for the change to commit. Returns the layout
+    /// that is known after the leader's reply.
     pub async fn change_layout(&self, change: LayoutChange) -> Result<Layout, Error> {
         let partition = change.partition()?;
-        let (mut backoff, mut attempts) = (Backoff::new(self.options.timeout), Attempts::default());
+        let mut backoff = Backoff::new(self.options.timeout);
+        let mut attempts = Attempts::default();
         let mut search = LeaderSearch::new(self.known.now().holders(partition), self.leaders.get(partition));
         while backoff.remaining().is_some() {
             search.update_replicas(self.known.now().holders(partition));
             let Some(node) = search.next() else {
-                self.look_elsewhere(partition).await;
+                self.ask_others_for_layout(partition).await;
                 backoff.wait().await;
                 search.next_round();
                 continue;
             };
-            let (request, attempt) = (UpgradeRequest::Change(change.clone()), backoff.attempt(node));
+            let request = UpgradeRequest::Change(change.clone());
+            let attempt = backoff.attempt(node);
             let answer = self.ask_once(node, request, attempt).await;
             let error = match answer.and_then(|answer| self.take_layout(answer)) {
                 Ok(()) => {
@@ -45,17 +49,18 @@ impl Cluster {
 }
 
 impl Client {
-    /// The nodes of the cluster, and which of them hold each partition, as far as the nodes that answer know.
+    /// Returns the cluster's nodes and which of them hold each partition, as far as the nodes that answer
+    /// know.
     ///
     /// # Errors
-    /// No node has answered.
+    /// Fails if no node answers.
     pub async fn layout(&self) -> Result<Layout, Error> {
         self.ask_about_layout(UpgradeRequest::Layout { later_than: None })
             .await
     }
 
-    /// Lets the nodes use the version that changes of the layout need, as [`Client::finish_upgrade`] does. It does not wait for
-    /// `leaving`, if that node does not answer.
+    /// Lets the nodes use the version that layout changes need, as [`Client::finish_upgrade`] does. If the
+    /// node `leaving` does not answer, the others go on without it.
     ///
     /// # Errors
     /// As [`Client::finish_upgrade`].
@@ -64,8 +69,9 @@ impl Client {
         self.ask_about_upgrades(request).await.map(drop)
     }
 
-    /// Asks for `change`, and returns the layout as it is now. Repeat it until the layout shows the change: a leader that is not
-    /// ready for it, or that is replaced at this moment, forgets the request. It needs the role `admin`.
+    /// Asks for `change`, and returns the layout as it is now. Repeat it until the layout shows the change: a
+    /// leader that is not ready for it, or that is replaced at this moment, forgets the request. The request
+    /// needs the role `admin`.
     ///
     /// # Errors
     /// [`Error::Invalid`] says why the change is not possible.

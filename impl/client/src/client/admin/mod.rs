@@ -1,4 +1,5 @@
-//! What an operator asks of a cluster: status, rolled-back writes, leadership transfer.
+//! An operator's requests to a cluster, such as for its status, its rolled-back writes or a leadership
+//! transfer.
 
 mod layout;
 pub(crate) mod quarantine;

@@ -1,11 +1,11 @@
-//! Rolled-back operations: what nodes keep in quarantine, and how an operation from there is executed
-//! again.
+//! Rolled-back operations: reads them from the nodes' quarantines, and executes them again.
 //!
 //! A lost operation is not simply written again: others may have gone on without it. It becomes a
 //! transaction, under the condition that its keys are as they were just read, and only if no other write has
 //! changed them since. A key whose version is of a later epoch was written after the failover, by a client
-//! that did not see the lost operation. A deleted key leaves no version, so for a key that does not exist the condition is an
-//! [`Absence`]: no entry since the failover names the key. It fails if that part of the log is compacted.
+//! that did not see the lost operation. A deleted key leaves no version, so for a key that does not exist the
+//! condition is an [`Absence`]: no entry since the failover names the key. That condition fails if this part
+//! of the log is compacted.
 //!
 //! [`Reapply`] knows what it has executed, and does nothing the second time.
 
@@ -17,18 +17,20 @@ use katakv_wire::session::Session;
 use katakv_wire::wire::{ClientReply, ClientRequest, Error, QuarantinePage};
 use std::collections::BTreeMap;
 
-/// What became of an operation that was to be executed again.
+/// The result of [`Reapply::apply`] for one lost operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reapplied {
-    /// It was executed, as this entry.
+    /// The operation was executed, as this entry.
     Done(EntryId),
-    /// It was executed before, as this entry.
+    /// The operation had been executed earlier, as this entry.
     DoneBefore(EntryId),
-    /// It was not: a key was changed since, or is not as the operation requires.
+    /// The operation was not executed, because a key has changed since the failover or fails one of the
+    /// operation's conditions.
     Changed {
         /// The key.
         key: Bytes,
-        /// Its version; `None` if the key does not exist, and may have been deleted since the failover.
+        /// The key's version. `None` if the key does not exist, in which case it may have been deleted since
+        /// the failover.
         version: Option<EntryId>,
     },
     /// The operation was not executed, because it must come after this lost entry, which has one of its keys and may still be executed.
@@ -38,24 +40,25 @@ pub enum Reapplied {
 /// Executes operations from a quarantine again, in their order.
 #[derive(Debug, Default)]
 pub struct Reapply {
-    /// The new entry of each lost one that was executed.
+    /// Maps each lost entry that was executed again to its new entry.
     done: BTreeMap<(Partition, EntryId), EntryId>,
-    /// For each key, the last of these entries that has named it.
+    /// For each key, the latest of the new entries in `done` that names the key.
     last_own: BTreeMap<Bytes, EntryId>,
-    /// The keys of the entries that were skipped, and that a run which `recreates` may still execute, each with the first
-    /// such entry. Later entries must wait.
+    /// The keys of skipped entries that a run with `recreates` may still execute, each with the first such
+    /// entry. Later entries with one of these keys must wait for that entry.
     waiting: BTreeMap<Bytes, EntryId>,
     recreates: bool,
 }
 
 impl Reapply {
-    /// Whether a key that does not exist counts as unchanged, although it may have been deleted since the failover.
+    /// Sets whether a key that does not exist counts as unchanged, although it may have been deleted since
+    /// the failover.
     #[must_use]
     pub fn recreating(self, recreates: bool) -> Reapply {
         Reapply { recreates, ..self }
     }
 
-    /// An earlier `Reapply` has executed the lost entry as `at`.
+    /// Records that an earlier `Reapply` has executed the entry `lost` as the entry `at`.
     pub fn remember(&mut self, partition: Partition, lost: EntryId, at: EntryId) {
         self.done.insert((partition, lost), at);
     }
@@ -63,8 +66,8 @@ impl Reapply {
     /// Executes `lost`, acknowledged at `quorum`, if no other write has changed its keys.
     ///
     /// # Errors
-    /// [`Error`]. After an unknown outcome it may be tried again: if it was executed, its keys have
-    /// changed.
+    /// Returns an [`Error`] if a request fails. The call may be repeated after an unknown outcome: if the
+    /// operation was executed, its keys have changed, so it is not executed twice.
     pub async fn apply(&mut self, client: &Client, lost: &Entry) -> Result<Reapplied, Error> {
         let ops = lost.payload.ops();
         let partition = ops.first().map(|op| Partition::of_key(op.key()));
@@ -97,7 +100,8 @@ impl Reapply {
     ) -> Result<Reapplied, Error> {
         let ops = lost.payload.ops();
         let now = |version: EntryId| self.done.get(&(partition, version)).copied().unwrap_or(version);
-        // What was lost later is newer, also if it was applied again first.
+        // Only re-executions of entries before `lost` count as our own writes. A later lost entry is newer
+        // than `lost`, even if it was executed again first.
         let is_own = |version| {
             self.done
                 .range((partition, EntryId::ZERO)..(partition, lost.id))
@@ -170,7 +174,8 @@ impl Reapply {
     }
 }
 
-/// The last committed entry that came before the `lost` one, in the partition of `key`, which has committed up to `committed`.
+/// Returns the last committed entry before `lost` in the partition of `key`. That partition has committed up
+/// to `committed`.
 async fn last_before_failover(
     client: &Client,
     key: &Bytes,
@@ -193,7 +198,8 @@ async fn last_before_failover(
 }
 
 impl Client {
-    /// The rolled-back operations of `partition` that `node` keeps, from the entry `from` on.
+    /// Returns a page of the rolled-back operations of `partition` that `node` keeps, starting at the entry
+    /// `from`.
     pub async fn quarantine(
         &self,
         node: NodeId,

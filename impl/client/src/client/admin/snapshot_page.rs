@@ -1,4 +1,5 @@
-//! Single pages of a leader's snapshot. Each comes from a snapshot of its own, so a router can fetch one and keep no state.
+//! Fetches single pages of a leader's snapshot. Each page comes from a new snapshot, so a router can fetch
+//! one without keeping state.
 
 use crate::client::operations::Client;
 use crate::client::operations::keys::any_key_in;
@@ -46,7 +47,8 @@ impl Cluster {
             (_, _, items, is_last) = page(Some(snapshot), Some(after)).await?;
         }
         if !is_last {
-            // This is after every item. If it fails, the node's timeout closes the snapshot.
+            // Close the snapshot by asking for the page after all items. If that fails, the node's timeout
+            // closes it.
             let _ = page(Some(snapshot), Some(vec![u8::MAX].into())).await;
         }
         Ok(ClientReply::SnapshotPage {
@@ -59,15 +61,15 @@ impl Cluster {
 }
 
 impl Client {
-    /// Some items of the leader's store that follow the item `after`, and the last entry that the store had applied. There are
-    /// no items only at the end. It needs the role `admin`.
+    /// Returns a page of the leader's store, starting after the item `after`, and the last entry that the
+    /// store had applied. A page is empty only at the end. The request needs the role `admin`.
     pub async fn snapshot_page(&self, partition: Partition, after: Bytes) -> Result<(Items, EntryId), Error> {
         let request = ClientRequest::SnapshotPage {
             partition,
             snapshot: None,
             after: Some(after.clone()),
         };
-        // A node at the address of the router would ignore `after`.
+        // If the router's address belongs to a node, that node ignores `after`. Detect such a reply.
         let follows = |items: &Items| items.iter().next().is_none_or(|(key, _)| *key > *after);
         match self.send(None, request).await? {
             ClientReply::SnapshotPage {

@@ -1,4 +1,4 @@
-//! What each node says of itself.
+//! Collects the status and health reports of the nodes.
 
 use crate::client::operations::Client;
 use crate::client::routing::cluster::Cluster;
@@ -11,7 +11,7 @@ use katakv_wire::wire::{
 };
 
 impl Client {
-    /// The status of each node that answers. It fails only if the router does not answer.
+    /// Returns the status of each node that answers. Fails only if the router does not answer.
     pub async fn status(&self) -> Result<ClusterStatus, Error> {
         match self.send(None, ClientRequest::Status).await? {
             ClientReply::ClusterStatus(status) if status.nodes.len() <= IDS_MAX => Ok(status),
@@ -36,7 +36,7 @@ impl Cluster {
         self.ask_each(ask).await.into_iter().flat_map(own).collect()
     }
 
-    /// Who cannot take over, as each node sees it.
+    /// Collects each node's report on which replicas cannot take over.
     pub async fn health_reports(&self) -> Vec<HealthReport> {
         let answers = self.ask_each(Cluster::health_report_of).await.into_iter();
         answers.filter_map(|(_, own)| own).flatten().collect()
@@ -50,11 +50,11 @@ impl Cluster {
         }
     }
 
-    /// Whether `node` has such damage, even if it serves. `None` if it does not answer.
+    /// Whether `node` has damage that no read notices, even if it still serves. `None` if it does not answer.
     pub async fn may_hold_old_values(&self, node: NodeId) -> Option<bool> {
         match self.answer_of(node, UpgradeRequest::MayHoldOldValues).await {
             Ok(UpgradeReply::SuspectsOldValues(may_hold)) => Some(may_hold),
-            // A node of 0.9.0 knows only the other question, and says yes even while it serves.
+            // A node of 0.9.0 knows only `SuspectsOldValues`, and answers yes to it even while it serves.
             _ => self.suspects_old_values(node).await,
         }
     }
@@ -69,7 +69,8 @@ impl Cluster {
 }
 
 impl Client {
-    /// What keeps replicas from counting. Empty if the router does not answer.
+    /// Returns each node's report on what keeps its replicas from counting. The list is empty if the router
+    /// does not answer.
     pub async fn hindrances(&self) -> Vec<Hindrances> {
         match self.ask_operators_question(UpgradeRequest::Hindrances).await {
             Ok(UpgradeReply::Hindrances(all)) => all,
@@ -77,7 +78,8 @@ impl Client {
         }
     }
 
-    /// Who cannot take over. Empty if the router does not answer.
+    /// Returns each node's report on which replicas cannot take over. The list is empty if the router does
+    /// not answer.
     pub async fn health_reports(&self) -> Vec<HealthReport> {
         let answer = self
             .ask_operators_question(UpgradeRequest::HealthReportsWithScrubs)

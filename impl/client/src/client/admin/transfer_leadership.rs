@@ -13,14 +13,14 @@ use katakv_wire::connection::backoff::Backoff;
 use katakv_wire::wire::{ClientReply, ClientRequest, Elections, Error};
 
 impl Cluster {
-    /// Makes `to` the leader of `partition`. Returns once it serves.
+    /// Makes `to` the leader of `partition`. Returns once `to` serves.
     pub(crate) async fn transfer_leadership(
         &self,
         partition: Partition,
         to: NodeId,
     ) -> Result<Elections, Error> {
         if !self.known.now().holds(to, partition) {
-            // If no node answers, what is known has to do.
+            // If no node answers, go on with the cached layout.
             drop(Box::pin(self.refresh_layout()).await);
         }
         let replicas = self.known.now().replicas(partition);
@@ -37,7 +37,7 @@ impl Cluster {
         while backoff.remaining().is_some() {
             let Some(node) = search.next() else {
                 if !self.is_heard() {
-                    self.look_elsewhere(partition).await;
+                    self.ask_others_for_layout(partition).await;
                 }
                 backoff.wait().await;
                 transferring = None;
@@ -55,7 +55,7 @@ impl Cluster {
                     }
                 }
                 Ok(ClientReply::Partition(response)) => match response.refused() {
-                    // The leader says this about the target.
+                    // This refusal comes from the leader, but it is the target that has not caught up.
                     Some(refusal @ Refusal::NotCaughtUp { .. }) if node != to && replicas.contains(&node) => {
                         search.wait_for(node);
                         attempts.record(to, AttemptError::Refused(refusal));
@@ -63,7 +63,8 @@ impl Cluster {
                     }
                     Some(refusal) => {
                         search.follow(node, &refusal);
-                        // The leader gives up if it is not asked again soon, and the third replica may be silent.
+                        // Return to the transferring leader next. It gives up unless it is asked again soon,
+                        // and the third replica may be silent.
                         if let Some(leader) = transferring.take() {
                             search.wait_for(leader);
                         } else if refusal == (Refusal::TransferringLeadership { to }) {
@@ -85,15 +86,15 @@ impl Cluster {
     }
 }
 
-/// The epoch in which `to` leads `partition`, if it says so.
+/// Returns the epoch in which `to` leads `partition`, if `elections` is a report by `to` that says so.
 fn leads(elections: &Elections, partition: Partition, to: NodeId) -> Option<Epoch> {
     let mut won = elections.won.iter().filter(|_| elections.node == to);
     won.find(|(of, _)| *of == partition).map(|(_, epoch)| *epoch)
 }
 
 impl Client {
-    /// Makes `to` the leader of `partition`, and waits until it serves. Returns its epoch. If it fails, the
-    /// old leader leads on.
+    /// Makes `to` the leader of `partition`, waits until it serves, and returns its epoch. If the transfer
+    /// fails, the old leader keeps leading.
     pub async fn transfer_leadership(&self, partition: Partition, to: NodeId) -> Result<Epoch, Error> {
         let request = ClientRequest::TransferLeadership { partition, to };
         let epoch = match self.send(None, request).await? {

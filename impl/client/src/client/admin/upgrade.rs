@@ -1,4 +1,5 @@
-//! The versions of the nodes, and the end of a rolling upgrade. [`UpgradeState`] explains its steps.
+//! Reports the nodes' versions, and finishes a rolling upgrade. [`UpgradeState`] explains the steps of an
+//! upgrade.
 
 use crate::client::operations::Client;
 use crate::client::routing::cluster::Cluster;
@@ -12,7 +13,7 @@ use std::time::Duration;
 
 /// How often a router asks a node for the time.
 const CLOCK_READ_EVERY: Duration = Duration::from_secs(10);
-/// How soon it asks again if the node has not answered.
+/// How soon a router asks for the time again if the node has not answered.
 const CLOCK_READ_AGAIN: Duration = Duration::from_secs(1);
 
 impl Cluster {
@@ -45,10 +46,10 @@ impl Cluster {
         Ok(UpgradeReply::Layout(self.identify().await?, layout.into()))
     }
 
-    /// What each node says of its versions.
+    /// Asks each node for its versions.
     pub async fn versions(&self) -> ClusterVersions {
         let is_answered = |versions: &ClusterVersions| versions.nodes.iter().any(Result::is_ok);
-        // The greeting takes a round trip of its own.
+        // Allow extra time, because the connection's greeting takes a round trip of its own.
         self.until_answered(
             |round| self.versions_of_each(round.with_wait(SILENCE)),
             is_answered,
@@ -72,7 +73,7 @@ impl Cluster {
         )
     }
 
-    /// Tells `clock` what the clock of `node` shows, for ever.
+    /// Periodically asks `node` for its time, and passes each reading to `clock`. Never returns.
     pub async fn watch_clock(&self, node: NodeId, clock: &Clock) {
         let _vote = clock.vote_of(node);
         loop {
@@ -91,15 +92,17 @@ impl Cluster {
             {
                 clock.hear(node, asked_ms, unix_ms);
             }
-            // The node may be starting.
+            // Retry sooner after a failure, because the node may be starting.
             tokio::time::sleep(answer.map_or(CLOCK_READ_AGAIN, |_| CLOCK_READ_EVERY)).await;
         }
     }
 
-    /// Has every node promise the version that all speak, and waits until they use it. If `leaving` does not answer, the others go on
-    /// without it. Should it come back with an older program, nobody talks to it.
+    /// Asks every node to promise the newest version that all nodes support, and waits until they use it. If
+    /// `leaving` does not answer, the others go on without it. If that node later returns with an older
+    /// program, no node talks to it.
     async fn finish_upgrade(&self, leaving: Option<NodeId>) -> Result<ClusterVersions, Error> {
-        // Every node has to promise, also one that was added since the configuration was written.
+        // Refresh the layout, because nodes that were added after the configuration was written must promise
+        // too.
         drop(self.refresh_layout().await);
         let mut backoff = Backoff::new(self.options.timeout);
         let mut versions = self.versions().await;
@@ -122,7 +125,8 @@ impl Cluster {
             let attempts = format!("{why}. Some nodes may no longer go back. Finish the upgrade again");
             Error::unanswered(attempts, true)
         };
-        // The nodes wait for each other, so only the operator can say that one does not count.
+        // The nodes wait for each other's promises. If a node is left out, only the operator's `Use` makes
+        // the others go on without it.
         let requests = [UpgradeRequest::Promise(version)]
             .into_iter()
             .chain(left_out.map(|_| UpgradeRequest::Use(version)));
@@ -133,7 +137,7 @@ impl Cluster {
                 .await
             {
                 Ok(_) => {}
-                // No node has promised anything.
+                // The first request was rejected, so no node has promised anything.
                 Err(AttemptError::Rejected(error)) if number == 0 => return Err(error),
                 Err(why) => return Err(unfinished(format!("{node}: {why}"))),
             }
@@ -169,7 +173,7 @@ impl Cluster {
     }
 }
 
-/// Why no node is asked for a promise.
+/// Builds the error that explains why the upgrade cannot be finished yet.
 fn not_ready(versions: &ClusterVersions, step: Option<UpgradeStep>) -> Error {
     let silent: Vec<NodeId> = versions
         .asked()
@@ -196,17 +200,19 @@ impl Client {
         }
     }
 
-    /// Which program each node runs, and which version it uses. It fails only if the router does not answer.
+    /// Reports which program each node runs, and which version it uses. Fails only if the router does not
+    /// answer.
     pub async fn versions(&self) -> Result<ClusterVersions, Error> {
         self.ask_about_upgrades(UpgradeRequest::Versions).await
     }
 
-    /// Ends a rolling upgrade: from now on the nodes use the newest version, and none can go back to an older program.
-    /// Every node must answer, and run the new program. It needs the role `admin`, and may be repeated.
+    /// Ends a rolling upgrade: from now on the nodes use the newest version, and none can go back to an older
+    /// program. Every node must answer, and run the new program. The call needs the role `admin`, and may be
+    /// repeated.
     ///
     /// # Errors
-    /// [`Error::OutcomeUnknown`] if some nodes may have promised the version: call it again. After any other error,
-    /// nothing was changed.
+    /// [`Error::OutcomeUnknown`] if some nodes may have promised the version: call it again. After any other
+    /// error, nothing was changed.
     pub async fn finish_upgrade(&self) -> Result<ClusterVersions, Error> {
         self.ask_about_upgrades(UpgradeRequest::Finish).await
     }

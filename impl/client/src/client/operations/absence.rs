@@ -6,14 +6,14 @@ use katakv_core::{Absence, Bytes, EntryId, NodeId, Partition, Reply, RequestBody
 use katakv_wire::wire::Error;
 use std::sync::Arc;
 
-/// What became of a key's absence.
+/// The result of [`Client::check_absence`]: whether a key has stayed absent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stayed {
     /// The key was absent in every state up to this one.
     AbsentUntil(EntryId),
     /// The key may have existed in between.
     MayHaveExisted,
-    /// The node runs 0.9.0, which knows no absences.
+    /// The node runs 0.9.0, which cannot check absences.
     CannotTell,
 }
 

@@ -12,7 +12,7 @@ impl Client {
     ///
     /// An empty list means that all of them are committed: no failover can lose them any more. Without this
     /// call, a client learns of a loss only when it uses the partition again. So call it before the program
-    /// ends, or before you report as done what was written at level `leader`.
+    /// ends, or before you report a write at level `leader` as done.
     ///
     /// A lost range stays in the session, and operations in its partition fail with [`Error::Lost`], until
     /// [`Session::forget`] is called with it.
@@ -22,7 +22,7 @@ impl Client {
     /// again.
     pub async fn confirm(&self, session: &mut Session) -> Result<Vec<(Partition, LostRange)>, Error> {
         let history = session.history();
-        // All at once, so that they share one deadline.
+        // Read all partitions concurrently, so that the reads share one deadline.
         let mut reads = JoinSet::new();
         for (partition, seen) in session.positions() {
             let client = self.clone();

@@ -1,4 +1,4 @@
-//! Where a scan continues. The cursor can be printed and parsed.
+//! The cursor of a scan, which says where the scan continues. It can be printed and parsed.
 //!
 //! A hash spreads the keys over the partitions. A scan reads one partition after the other, each in the order
 //! of its keys. The cursor holds the partition, the last key that was read there, and the position of the
@@ -13,11 +13,11 @@ use std::str::FromStr;
 /// Where a scan continues.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cursor {
-    /// The cluster, and its bootstrap.
+    /// The cluster and bootstrap that have issued the cursor.
     pub history: HistoryId,
-    /// The partition.
+    /// The partition in which the scan continues.
     pub partition: Partition,
-    /// The last key that was read there; `None` at the beginning of the partition.
+    /// The last key that was read in that partition; `None` at the beginning of the partition.
     pub after: Option<Bytes>,
     /// The last entry of the state that was read; [`EntryId::ZERO`] at the beginning of the partition.
     pub at: EntryId,

@@ -1,10 +1,10 @@
-//! Which keys are in which partition. A transaction needs keys of one.
+//! Helpers that relate keys to partitions. All keys of a transaction must be in one partition.
 
 use katakv_core::{Bytes, Partition, Transaction};
 use katakv_wire::wire::Error;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A key in `partition`, whichever.
+/// Returns an arbitrary key that belongs to `partition`.
 pub fn any_key_in(partition: Partition) -> Bytes {
     let mut keys = (0_u32..).map(|number| Bytes::from(number.to_string()));
     let key = keys.find(|key| Partition::of_key(key) == partition);

@@ -8,14 +8,15 @@ use katakv_wire::session::Session;
 use katakv_wire::wire::Error;
 use std::time::Duration;
 
-/// How long a nearby leader that has been found gets for each further question.
+/// The timeout of each further request once the leader has been found, if that leader is nearby.
 const QUESTION_TIME: Duration = Duration::from_secs(2);
 
 impl Client {
-    /// An entry of the leader's log that is no older than any write which this leader has acknowledged, at whichever level.
+    /// Returns an entry of the leader's log that is no older than any write which this leader has
+    /// acknowledged, at any level.
     ///
-    /// The client's timeout bounds only the search for the leader. The questions that follow take several round trips, however
-    /// long those are.
+    /// The client's timeout bounds only the search for the leader. The questions that follow take several
+    /// round trips, however long those are.
     pub async fn log_end(&self, partition: Partition) -> Result<EntryId, Error> {
         let mut finder = self.clone();
         'leader: loop {

@@ -44,7 +44,8 @@ impl Client {
         Ok(lost)
     }
 
-    /// Fails if `session` is of another cluster. That takes a request unless the client knows its cluster's id and bootstrap.
+    /// Fails if `session` belongs to another cluster. The check sends a request, unless the client already
+    /// knows its cluster's id and bootstrap.
     pub async fn check_cluster(&self, session: &Session) -> Result<(), Error> {
         let Some(history) = session.history() else {
             return Ok(());

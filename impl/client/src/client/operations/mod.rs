@@ -1,4 +1,4 @@
-//! The operations of a client. Each makes one request, and says what the reply means to the caller's session.
+//! The operations of a client. Each makes one request, and applies the reply to the caller's session.
 //!
 //! - `read.rs`: reads of one key, and questions about a write; `read_keys.rs`: of several keys;
 //! - `scan.rs` and `cursor.rs`: pages of many keys;
@@ -43,8 +43,8 @@ use tokio::time::timeout;
 #[derive(Clone, Debug)]
 pub struct Client {
     route: Route,
-    /// The second ones are for writes at level `all`. While a replica is away these stay open for long, and
-    /// would hold up the others.
+    /// Two sets of write ids. The second set is for writes at level `all`: while a replica is down, their ids
+    /// stay open for long, and would hold up other writes.
     write_ids: Arc<[WriteIds; 2]>,
     options: ClientOptions,
     /// See [`Client::pin_reads`].
@@ -60,19 +60,19 @@ enum Route {
 }
 
 impl Client {
-    /// A client that goes through the router at `address`. The router decides which replica it prefers for
-    /// reads.
+    /// Creates a client that goes through the router at `address`. The router decides which replica it
+    /// prefers for reads.
     pub fn with_router(address: Address, options: ClientOptions) -> Client {
         let router = RouterClient::new(address, None, options.timeout);
         Client::new(Route::Router(Arc::new(router)), options)
     }
 
-    /// A client that asks the nodes itself.
+    /// Creates a client that sends its requests directly to the nodes.
     pub fn with_nodes(nodes: impl Into<Nodes>, options: ClientOptions) -> Client {
         Client::new(Route::Nodes(Arc::new(Cluster::new(nodes, options))), options)
     }
 
-    /// With these credentials, if any: for a cluster that uses TLS. Call it before the first request.
+    /// Sets the credentials, if any, for a cluster that uses TLS. Call this before the first request.
     #[must_use]
     pub fn with_credentials(self, credentials: impl Into<Option<Credentials>>) -> Client {
         let route = match self.route {
@@ -90,8 +90,9 @@ impl Client {
         Client::new(route, self.options)
     }
 
-    /// Only the cluster with this id, if any, executes its requests, whoever has an address by now. Otherwise the first reply
-    /// decides which cluster it is. Call it before the first request.
+    /// Binds the client to the cluster with this id, so that no other cluster executes its requests if an
+    /// address is reused. Without an id, the first reply decides which cluster the client belongs to. Call
+    /// this before the first request.
     #[must_use]
     pub fn with_cluster_id(mut self, id: impl Into<Option<ClusterId>>) -> Client {
         match &mut self.route {
@@ -101,8 +102,8 @@ impl Client {
         self
     }
 
-    /// If its nodes do not answer, it asks at these addresses which nodes there are now. A client of a router does not need them.
-    /// Call it before the first request.
+    /// Sets further addresses at which the client asks for the current nodes if its known nodes do not
+    /// answer. A client of a router does not need them. Call this before the first request.
     #[must_use]
     pub fn with_join(mut self, addresses: Vec<Address>) -> Client {
         if let Route::Nodes(nodes) = &mut self.route {
@@ -121,14 +122,15 @@ impl Client {
         }
     }
 
-    /// A client that sends the requests of others: each [`Client::with_token`] has its own access token, and all
-    /// share their connections and write ids.
+    /// Creates a client that sends requests on behalf of others. Each clone from [`Client::with_token`] has
+    /// its own access token, and all clones share their connections and write ids.
     pub fn for_others(cluster: Cluster) -> Client {
         let options = cluster.options;
         Client::new(Route::Nodes(Arc::new(cluster.for_client(None))), options)
     }
 
-    /// The same client with an access token.
+    /// Returns a clone of this client that sends `token` with its requests. This has no effect on a client of
+    /// a router.
     #[must_use]
     pub fn with_token(&self, token: AccessToken) -> Client {
         let mut client = self.clone();
@@ -138,12 +140,12 @@ impl Client {
         client
     }
 
-    /// The same client with another deadline for each operation.
+    /// Returns a clone of this client with another timeout for each operation.
     #[must_use]
     pub fn with_timeout(&self, timeout: Duration) -> Client {
         let mut client = self.clone();
         client.options.timeout = timeout;
-        // A node that waits for half of it can still answer in time.
+        // Let a node wait for at most half of the timeout, so that it can still answer in time.
         client.options.catch_up_timeout = client.options.catch_up_timeout.min(timeout / 2);
         client.route = match &self.route {
             Route::Router(router) => Route::Router(Arc::new(router.with_timeout(timeout))),
@@ -160,14 +162,15 @@ impl Client {
         client
     }
 
-    /// Until the next call, the reads of this client and of its later clones go to one replica of each
-    /// partition, unless that fails. It has no effect on a client of a router.
+    /// Pins the reads of this client and of its later clones to one replica of each partition, until the next
+    /// call or until that replica fails. This has no effect on a client of a router.
     pub fn pin_reads(&mut self) {
         self.pins = Some(Arc::default());
     }
 
-    /// The same client, except that a read under a position which the cluster has never had fails early, and not at its
-    /// timeout. [`Client::await_level`] calls such a position lost. This has no effect on a client of a router.
+    /// Returns a clone of this client whose reads fail early, instead of timing out, if their session names a
+    /// position that the cluster has never had. [`Client::await_level`] reports such a position as lost. This
+    /// has no effect on a client of a router.
     #[must_use]
     pub fn checking_positions(&self) -> Client {
         Client {
@@ -194,8 +197,8 @@ impl Client {
         self.options.timeout
     }
 
-    /// How long to wait for a leader that would answer within `nearby` if it were near. The result is longer if a node is known to
-    /// be far away, and is the whole timeout while no node has replied.
+    /// Returns how long to wait for a leader that would answer within `nearby` if it were near. The result is
+    /// longer if a node is known to be far away, and is the whole timeout until some node has replied.
     pub fn time_for_question(&self, nearby: Duration) -> Duration {
         match &self.route {
             Route::Nodes(nodes) => nodes.time_for_question(nearby),
@@ -203,8 +206,8 @@ impl Client {
         }
     }
 
-    /// Has a node, or the router, execute a request. `cluster` is the one that it is for, if the session
-    /// knows.
+    /// Sends a request to a node or to the router. `cluster` is the cluster that the request is for, if the
+    /// session knows it.
     pub(super) async fn send(
         &self,
         cluster: Option<ClusterId>,
@@ -216,7 +219,7 @@ impl Client {
         }
     }
 
-    /// Has the nodes, or the router, answer a request about upgrades or the layout.
+    /// Sends a request about upgrades or the layout to the nodes or to the router.
     pub(super) async fn ask_operators_question(
         &self,
         request: UpgradeRequest,
@@ -235,15 +238,17 @@ impl Client {
         }
     }
 
-    /// Whether this client knows without a request that `history` names no other bootstrap than that of its cluster.
+    /// Whether `history` is known, without a request, to fit the cluster's bootstrap. That is so if it names
+    /// the same bootstrap as the latest response, or none.
     pub fn knows_bootstrap_of(&self, history: HistoryId) -> bool {
         history.bootstrap.is_none() || history.bootstrap == self.bootstrap()
     }
 
-    /// Asks a replica of `partition` for the history of its cluster, which must have the id `cluster` if that is given.
+    /// Asks a replica of `partition` for the history of its cluster, which must have the id `cluster` if that
+    /// is given.
     ///
     /// # Errors
-    /// [`Error`].
+    /// Returns an [`Error`] if no replica answers, or if the cluster has another id.
     pub async fn history(
         &self,
         cluster: Option<ClusterId>,
@@ -260,21 +265,23 @@ impl Client {
         Ok(())
     }
 
-    /// Has a replica of `partition` answer. `history` is the one that the request is for, if the session knows.
+    /// Sends `body` to a replica of `partition`, and checks the cluster's history. `history` is the history
+    /// that the request is for, if the session knows it.
     async fn request(
         &self,
         history: Option<HistoryId>,
         partition: Partition,
         body: &RequestBody,
     ) -> Result<Response, Error> {
-        // Checked here as well: a node closes the connection over a frame that is far too large, and then the
-        // outcome would seem unknown.
+        // The node checks this too, but it closes the connection if a frame is far too large. The outcome
+        // would then seem unknown.
         body.check(partition)?;
         if let Some(history) = history.filter(|history| !self.knows_bootstrap_of(*history)) {
             Box::pin(self.check_history(history, partition)).await?;
         }
         let response = self.exchange(history.map(|it| it.cluster), partition, body).await;
-        // The cluster may have been made again since the last response. A write has been executed by now.
+        // Check the bootstrap again, because the cluster may have been recreated since the last response.
+        // Idempotent writes are exempt: they have been executed by now.
         if let Some(history) = history.filter(|_| !matches!(body, RequestBody::Idempotent { .. })) {
             let bootstrap = self.bootstrap();
             history.merge(HistoryId { bootstrap, ..history })?;
@@ -300,7 +307,7 @@ impl Client {
                 return tokio::select! {
                     biased;
                     response = response => response,
-                    error = nodes.refute(partition, seen, keys::any_key_in) => Err(error),
+                    error = nodes.fail_if_never_written(partition, seen, keys::any_key_in) => Err(error),
                 };
             }
             Route::Router(router) => {
@@ -332,7 +339,7 @@ impl Client {
         }
     }
 
-    /// The error for a reply that does not answer what was read.
+    /// Returns the error for a reply that does not fit a read request.
     pub(super) fn unexpected_reply() -> Error {
         Error::unanswered(AttemptError::UnexpectedReply, false)
     }

@@ -27,7 +27,8 @@ impl Client {
             seen: token.position(),
         };
         let Response { node, reply, .. } = match self.read(session, partition, Read::session(), body).await {
-            // Whatever is wrong with the request as a whole, each key then gets its own answer.
+            // If the request as a whole is invalid, let the caller read the keys one by one, so that each
+            // gets its own answer.
             Err(Error::Invalid(_)) => return Ok(None),
             response => response?,
         };
@@ -46,8 +47,9 @@ impl Client {
 
     /// As [`Client::get_newest`] for each of `keys`, or `None` if they have to be read one by one.
     ///
-    /// A linearizable read of any key names the leader's state, and every later state is as good. To save a round trip, the keys
-    /// are read at the same time. They are read again if a write has come in between.
+    /// A linearizable read of any key returns the leader's position, and the keys may be read from that state
+    /// or any later one. To save a round trip, the keys are read at the same time. They are read again if a
+    /// write has come in between.
     pub async fn get_newest_keys(
         &self,
         session: &mut Session,

@@ -1,4 +1,4 @@
-//! Questions to all nodes at once.
+//! Sends a request to all nodes at once.
 
 use super::cluster::Cluster;
 use katakv_core::NodeId;
@@ -9,7 +9,8 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 impl Cluster {
-    /// The status of every node that answers. If a leader has a follower that is not known, the layout has changed.
+    /// Returns the status of every node that answers. If the layout seems outdated, for example because a
+    /// leader has an unknown follower, this refreshes the layout and asks again.
     pub async fn cluster_status(&self) -> ClusterStatus {
         let status = self.status_of_known().await;
         let led = status.nodes.iter().flatten().flat_map(|node| &node.partitions);
@@ -28,18 +29,21 @@ impl Cluster {
             .await
     }
 
-    /// Asks all nodes in one `round` after the other, until one of them answers or the time is up.
+    /// Repeats `round`, which asks all nodes, until some node answers or the time is up.
     ///
-    /// A silent node holds up a round only briefly, since the others may have answered. If none has, the name servers or the
-    /// links may be slow, so each further round gets twice the time. A round that fails at once is the last: nothing listens there.
+    /// A silent node holds up a round only briefly, since the others may have answered. If none has, the name
+    /// servers or the links may be slow, so each further round gets twice the time. A round that fails at
+    /// once is the last, because nothing listens at the nodes' addresses.
     pub(crate) async fn until_answered<T, F: Future<Output = T>>(
         &self,
         round: impl Fn(Timeout) -> F,
         is_answered: impl Fn(&T) -> bool,
     ) -> T {
-        let (backoff, mut silence) = (Backoff::new(self.options.timeout), self.silence());
+        let backoff = Backoff::new(self.options.timeout);
+        let mut silence = self.silence();
         loop {
-            let (began, left) = (Instant::now(), backoff.remaining().unwrap_or_default());
+            let began = Instant::now();
+            let left = backoff.remaining().unwrap_or_default();
             let answers = round(Timeout::of(left).or_silence(silence)).await;
             if is_answered(&answers) || began.elapsed() < SILENCE || backoff.remaining().is_none() {
                 return answers;
@@ -71,7 +75,8 @@ impl Cluster {
     where
         F: Future<Output: Send> + Send + 'static,
     {
-        let (layout, mut asked) = (self.layout(), JoinSet::new());
+        let layout = self.layout();
+        let mut asked = JoinSet::new();
         for node in layout.placement().nodes() {
             match (!layout.is_removed(node)).then(|| ask(self.clone(), node)) {
                 Some(answer) => asked.spawn(async move { (node, Some(answer.await)) }),

@@ -1,5 +1,5 @@
-//! Nodes that requests avoid for a while: one that was silent, until it answers again, and one that has refused a read
-//! because it is sick, busy or cut off. They are asked last.
+//! Tracks the nodes that requests avoid for a while, and ask last. A silent node is avoided until it answers
+//! again. A node that has refused a read, because it is sick, busy or cut off, is avoided for a short pause.
 
 use super::cluster::Cluster;
 use katakv_core::{NodeId, Refusal};
@@ -12,7 +12,7 @@ use tokio::time::Instant;
 /// After this time a node that has refused is asked again, and a silent one is asked for its status.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// In the order in which they are asked.
+/// How a node has responded recently. Requests try the nodes in the order of these variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Standing {
     Good,
@@ -29,7 +29,7 @@ pub(super) struct Avoided {
 }
 
 impl Avoided {
-    /// Keeps what became of a request to `node`.
+    /// Records the result of a request to `node`. `error` is `None` after a success.
     pub(super) fn note(&self, node: NodeId, error: Option<&AttemptError>) {
         let standing = match error {
             Some(AttemptError::Failed(_)) => Standing::Silent,
@@ -64,7 +64,8 @@ impl Cluster {
         }
     }
 
-    /// How soon `node` is asked. No read waits to find out whether a silent node is back.
+    /// Returns the standing of `node`, which decides how early it is asked. A silent node is probed in the
+    /// background after each pause, so that no read has to wait to find out whether it is back.
     pub(super) fn standing(&self, node: NodeId) -> Standing {
         let mut avoided = self.avoided.nodes.lock();
         let Some((standing, until)) = avoided.get_mut(&node) else {

@@ -1,7 +1,7 @@
 //! The nodes of a cluster, as a client or a router sees them.
 //!
-//! Beside the configuration it holds only caches, which may be lost at any time: connections, leaders, the layout, and
-//! the cluster's id.
+//! Besides the configuration, a [`Cluster`] holds only caches, which may be lost at any time: connections,
+//! leaders, the layout, and the cluster's id.
 
 use super::avoided::Avoided;
 use super::detours::Detours;
@@ -36,45 +36,48 @@ use tokio::time::Instant;
 #[derive(Clone, Debug)]
 pub struct Cluster {
     pub(super) routes: Arc<Routes>,
-    /// Further addresses of some nodes, to ask for the layout.
+    /// Further addresses at which to ask for the layout.
     pub(super) join: Arc<[Address]>,
-    /// Set by the first request: the task that waits for news of the layout. It ends with the last clone.
-    pub(super) follower: Arc<OnceLock<JoinSet<()>>>,
+    /// The task that watches for layout changes. The first request starts it, and it ends when the last clone
+    /// is dropped.
+    pub(super) layout_watcher: Arc<OnceLock<JoinSet<()>>>,
     /// Set by the first reply.
     is_heard: Arc<OnceLock<()>>,
     placement: Placement,
     /// The nodes and the placement, as far as this client knows them.
     pub known: KnownLayout,
-    /// When a reply has last made it ask for the layout.
-    pub(super) last_look: Arc<Mutex<Option<Instant>>>,
+    /// When a failed request last made this client refresh the layout.
+    pub(super) last_refresh: Arc<Mutex<Option<Instant>>>,
     /// The leader of each partition, as far as this client knows it.
     pub leaders: Arc<LeaderCache>,
     id: Arc<OnceLock<ClusterId>>,
     pub(crate) bootstrap: LatestBootstrap,
     pub(crate) options: ClientOptions,
     pub(super) caller: Caller,
-    /// What is known of distances, if reads prefer the nearest replica.
+    /// The measured latencies of the nodes, if reads prefer the nearest replica.
     pub(crate) nearest: Option<Arc<Nearest>>,
     pub(super) avoided: Arc<Avoided>,
     pub(super) detours: Arc<Detours>,
     pub(super) distances: Arc<Distances>,
     /// How long session reads take at each node, and whose turn it is.
     pub(super) spread: Arc<parking_lot::Mutex<Spread>>,
-    /// The same for the pages of scans and for reads of several keys, which take too long to be compared with reads of one key.
+    /// Like `spread`, but for scan pages and reads of several keys. These take too long to be compared with
+    /// reads of one key.
     pub(super) scan_spread: Arc<parking_lot::Mutex<Spread>>,
 }
 
 /// Whose access token goes with the requests.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Caller {
-    /// That of this process.
+    /// Requests carry the token of this process.
     Own,
-    /// That of a router's client, if it has one.
+    /// Requests carry the token of a router's client, if that client has one.
     Client(Option<AccessToken>),
 }
 
 impl Cluster {
-    /// The cluster of these nodes. It connects to a node when it first asks it.
+    /// Creates a handle for the cluster of these nodes. The connection to a node is opened by the first
+    /// request to it.
     pub fn new(nodes: impl Into<Nodes>, options: ClientOptions) -> Cluster {
         let nodes = nodes.into();
         let known = KnownLayout::new(&nodes);
@@ -84,12 +87,12 @@ impl Cluster {
         Cluster {
             routes: Routes::new(addresses, None, known.clone()),
             join: Arc::default(),
-            follower: Arc::default(),
+            layout_watcher: Arc::default(),
             is_heard: Arc::default(),
             placement,
             leaders: Arc::new(LeaderCache::new(known.clone())),
             known,
-            last_look: Arc::default(),
+            last_refresh: Arc::default(),
             id: Arc::default(),
             bootstrap: LatestBootstrap::default(),
             options,
@@ -103,7 +106,7 @@ impl Cluster {
         }
     }
 
-    /// With these credentials, if any. Each node must show its own certificate.
+    /// Sets the credentials, if any. With credentials, each node must present its own certificate.
     #[must_use]
     pub fn with_credentials(self, credentials: impl Into<Option<Credentials>>) -> Cluster {
         let routes = Routes::new(
@@ -128,16 +131,16 @@ impl Cluster {
         Cluster { join, ..self }
     }
 
-    /// Says that this process is the node `own`. Connections to that node then bypass the network, and arrive
-    /// at the returned acceptor. Call it once, after `with_credentials` and before the first request.
+    /// Declares that this process is the node `own`. Connections to that node then bypass the network, and
+    /// arrive at the returned acceptor. Call it once, after `with_credentials` and before the first request.
     pub fn connect_in_process(&self, own: NodeId) -> in_process::Acceptor {
         let (connector, acceptor) = in_process::pair();
         self.routes.own_node.get_or_init(|| (own, connector));
         acceptor
     }
 
-    /// The same cluster, for the requests of a router's client. They have the client's access token, and
-    /// never the router's.
+    /// Returns a clone for the requests of a router's client. These requests carry the client's access token,
+    /// and never the router's.
     pub fn for_client(&self, token: Option<AccessToken>) -> Cluster {
         let caller = Caller::Client(token);
         Cluster {
@@ -146,7 +149,7 @@ impl Cluster {
         }
     }
 
-    /// The same cluster with other deadlines.
+    /// Returns a clone with other options, such as timeouts.
     pub(crate) fn with_options(&self, options: ClientOptions) -> Cluster {
         Cluster {
             options,
@@ -154,28 +157,31 @@ impl Cluster {
         }
     }
 
-    /// How many connections it opens at most, to the nodes that it knows by now. One to each node is for news of elections, and one for those of the layout.
+    /// The most connections that this process opens to the nodes that it currently knows. That includes one
+    /// connection to each node to watch elections, and one to watch the layout.
     pub fn connections_max(&self) -> usize {
         self.nodes().len() * (CONNECTIONS_MAX + 1) + 1
     }
 
-    /// Which nodes hold which partition, by the configuration. [`Cluster::layout`] has what is known of today.
+    /// Which nodes hold which partition, according to the configuration. [`Cluster::layout`] has the latest
+    /// known placement.
     pub fn placement(&self) -> &Placement {
         &self.placement
     }
 
-    /// Its id, if it was given, or a node has reported it.
+    /// The cluster's id, if it was configured or a node has reported it.
     pub fn id(&self) -> Option<ClusterId> {
         self.id.get().copied()
     }
 
     /// The cluster and its bootstrap, once a response has named both.
     pub fn history(&self) -> Option<HistoryId> {
-        let (cluster, bootstrap) = (self.id()?, Some(self.bootstrap.get()?));
+        let cluster = self.id()?;
+        let bootstrap = Some(self.bootstrap.get()?);
         Some(HistoryId { cluster, bootstrap })
     }
 
-    /// The nodes that are not removed, as far as it knows.
+    /// The nodes that have not been removed, according to the latest known layout.
     pub fn nodes(&self) -> Vec<NodeId> {
         self.known.now().nodes().collect()
     }
@@ -190,18 +196,18 @@ impl Cluster {
         self.is_heard.get().is_some()
     }
 
-    /// For how long a silent node holds up a question that is not repeated: a tenth of the operation's time, but
-    /// [`SILENCE`] at least.
+    /// How long to wait for a silent node if the request is not repeated: a tenth of the operation's timeout,
+    /// but at least [`SILENCE`].
     pub(crate) fn silence(&self) -> Duration {
         SILENCE.max(self.options.timeout / 10)
     }
 
-    /// The timeout of such a question, if the node answers it at once.
+    /// The timeout for a request that is not repeated, and that a node answers without waiting.
     pub(crate) fn short_timeout(&self) -> Timeout {
         Timeout::of(self.options.timeout).or_silence(self.silence())
     }
 
-    /// The timeout for a question that a node may keep for `wait`.
+    /// The timeout for a long poll, which a node may leave unanswered for `wait`.
     pub(super) fn long_poll_timeout(&self, wait: Duration) -> Timeout {
         let silence = self.silence();
         Timeout::of(Duration::MAX).or_silence(silence).with_wait(wait)
@@ -211,18 +217,18 @@ impl Cluster {
         self.routes.endpoint(node).ok_or(AttemptError::NoSuchNode)
     }
 
-    /// Everywhere this process may reach `node`, the most likely address first.
+    /// All addresses at which this process may reach `node`, the most likely one first.
     pub fn addresses_of(&self, node: NodeId) -> Vec<Address> {
         self.routes.addresses(node)
     }
 
-    /// Where this process reaches `node`.
+    /// The address that this process currently uses for `node`.
     pub fn address_of(&self, node: NodeId) -> Option<Address> {
         Some(self.endpoint(node).ok()?.address().clone())
     }
 
-    /// Has the right node execute a client's request. `expected` is the cluster that the request is for, if
-    /// the client knows.
+    /// Sends a client's request to the right node, and returns the reply. `expected` is the cluster that the
+    /// request is for, if the client knows it.
     pub async fn send(
         &self,
         expected: Option<ClusterId>,
@@ -260,8 +266,8 @@ impl Cluster {
         }
     }
 
-    /// Has a replica of `partition` answer: the leader, or any replica that can. Each may wait for `wait_ms`
-    /// before it answers `NotCaughtUp` or `NotYet`.
+    /// Sends `body` to the leader of `partition` if it needs the leader, and otherwise to any replica that
+    /// can answer. Each replica may wait for `wait_ms` before it answers `NotCaughtUp` or `NotYet`.
     pub async fn request(
         &self,
         partition: Partition,
@@ -286,7 +292,7 @@ impl Cluster {
         }
     }
 
-    /// Fails unless this is the cluster that a request is for, if it names one.
+    /// Fails if `expected` names a cluster other than this one.
     pub async fn expect(&self, expected: Option<ClusterId>) -> Result<(), Error> {
         let Some(own) = expected else { return Ok(()) };
         let other = match self.id() {
@@ -326,7 +332,8 @@ impl Cluster {
         }
     }
 
-    /// Unless it was given, the first reply says which cluster this is. Nodes of another one are ignored.
+    /// Checks the cluster id in a reply, and fails if the reply is from another cluster. If no id was
+    /// configured, the first reply decides which cluster this is.
     pub fn check_cluster(&self, cluster: ClusterId) -> Result<(), AttemptError> {
         match *self.id.get_or_init(|| cluster) == cluster {
             true => {

@@ -1,7 +1,8 @@
-//! The way to a leader that this process cannot reach, while the other replicas can.
+//! Routes requests to a leader that this process cannot reach, but that the other replicas can.
 //!
-//! If a replica names a leader that has just been out of reach, that replica is asked to forward the request. Later
-//! operations take the same *detour* until the leader answers directly again, or until the detour fails.
+//! If a replica names a leader that has just been out of reach, that replica is asked to forward the request.
+//! Later operations take the same *detour* until the leader answers directly again, or until the detour
+//! fails.
 
 use super::avoided::Standing;
 use super::cluster::Cluster;
@@ -13,7 +14,7 @@ use katakv_wire::wire::{ClientReply, ClientRequest, Error, Response, Wait};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 
-/// For a partition and its leader: the replica that forwards.
+/// Maps a partition and its leader to the replica that forwards requests to that leader.
 #[derive(Debug, Default)]
 pub(super) struct Detours(Mutex<BTreeMap<(Partition, NodeId), NodeId>>);
 
@@ -68,7 +69,7 @@ impl Cluster {
             }
             Ok(reply) if is_forwarded => (leader, self.response(body, reply)),
             Ok(reply) => (via, self.response(body, reply)),
-            // The silence may be that of either node.
+            // Blame the leader, although either node may be the one that has failed.
             Err(error) => (leader, Err(error)),
         }
     }

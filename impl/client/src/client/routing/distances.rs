@@ -1,7 +1,8 @@
-//! Which nodes are so far away that a first attempt gives up before their reply comes.
+//! Tracks the nodes that are so far away that a first attempt times out before their reply arrives.
 //!
-//! A distant node and a dead one are equally silent at first. So after a timeout, the client measures the round trip in the
-//! background, with more patience than a request has. Later attempts at that node get so much more time.
+//! A distant node and a dead one are equally silent at first. So after a timeout, the client measures the
+//! round trip in the background, with a longer timeout than a request has. Later attempts at that node add
+//! the round trip to their timeout.
 
 use super::cluster::Cluster;
 use katakv_core::NodeId;
@@ -11,23 +12,25 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 
-/// A node that is silent for longer counts as dead.
+/// The timeout of a measurement. A node that is silent for longer counts as dead.
 const ROUND_TRIP_MAX: Duration = Duration::from_secs(3);
 
-/// A question to a leader may need a new connection, a redirect and a confirmation.
+/// How many round trips a request to a leader may take: it may need a new connection, a redirect and a
+/// confirmation.
 const ROUND_TRIPS_PER_QUESTION: u32 = 4;
 
-/// Every request to a leader reads this, so it takes no lock.
+/// The measured round trip to each node. Every request to a leader reads this, so it uses atomics instead of
+/// a lock.
 #[derive(Debug)]
 pub(super) struct Distances {
-    /// By node id.
+    /// Indexed by node id.
     nodes: [Distance; 1 << u8::BITS],
     has_had_reply: AtomicBool,
 }
 
 #[derive(Debug, Default)]
 struct Distance {
-    /// 0 unless a measurement has succeeded.
+    /// The measured round trip, or 0 unless a measurement has succeeded.
     round_trip_ms: AtomicU32,
     is_being_measured: AtomicBool,
 }
@@ -58,8 +61,8 @@ impl Distances {
         self.node(node).get()
     }
 
-    /// Notes that a reply of `node` `took` so long. A disk may have delayed it, so a slow reply stands for the distance only until the
-    /// measurement that is under way ends.
+    /// Records how long a reply of `node` took. A faster reply lowers the distance. A slower one may have
+    /// been delayed by a disk, so it counts as the distance only until the measurement in progress ends.
     pub(super) fn note_reply(&self, node: NodeId, took: Duration) {
         let distance = self.node(node);
         if took < distance.get() || distance.is_being_measured.load(Ordering::Relaxed) {
@@ -100,15 +103,18 @@ impl Cluster {
         {
             return;
         }
-        // Requests must not wait for this connection.
-        let (endpoint, cluster, distances) = (endpoint.again(), self.id(), Arc::clone(&self.distances));
+        // Use a separate connection, so that requests do not wait for it.
+        let endpoint = endpoint.again();
+        let cluster = self.id();
+        let distances = Arc::clone(&self.distances);
         tokio::spawn(async move {
             let time_reply = async || {
                 let within = Timeout::of(Duration::MAX).or_silence(ROUND_TRIP_MAX);
                 let reply = endpoint.call(cluster, None, ClientRequest::Status, within).await;
                 reply.ok().map(|_| within.elapsed())
             };
-            // The first reply also waits for the connection, and for a node that has paused.
+            // Time the second reply. The first one also waits for the connection to open, and for a paused
+            // node to resume.
             let round_trip = match time_reply().await {
                 Some(_) => time_reply().await,
                 None => None,

@@ -3,20 +3,20 @@
 
 use std::time::Duration;
 
-/// Smaller differences do not count: the granularity *G* of the RFC.
+/// The smallest variation that a comparison assumes: the granularity *G* of the RFC.
 const GRANULARITY: Duration = Duration::from_millis(1);
 
 /// The estimated round trip to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct LatencyEstimate {
-    /// *SRTT*.
+    /// *SRTT*: the smoothed round trip.
     smoothed: Duration,
     /// *RTTVAR*: the mean deviation.
     variation: Duration,
 }
 
 impl LatencyEstimate {
-    /// After the first measurement (2.2).
+    /// Creates the estimate from the first measurement (section 2.2 of the RFC).
     pub(crate) fn first(round_trip: Duration) -> LatencyEstimate {
         LatencyEstimate {
             smoothed: round_trip,
@@ -24,7 +24,7 @@ impl LatencyEstimate {
         }
     }
 
-    /// After a later one (2.3), with the RFC's gains of 1/8 and 1/4.
+    /// Adds a later measurement (section 2.3 of the RFC), with the RFC's gains of 1/8 and 1/4.
     pub(crate) fn update(self, round_trip: Duration) -> LatencyEstimate {
         LatencyEstimate {
             smoothed: self.smoothed * 7 / 8 + round_trip / 8,
@@ -37,7 +37,8 @@ impl LatencyEstimate {
         self.smoothed
     }
 
-    /// Whether it is faster by more than both of them vary, so that the next read will be faster, too.
+    /// Whether this estimate is below `other` by more than their two variations together, so that the next
+    /// read should be faster, too.
     pub(crate) fn is_clearly_below(self, other: LatencyEstimate) -> bool {
         let spread = |estimate: LatencyEstimate| estimate.variation.max(GRANULARITY);
         self.smoothed + spread(self) < other.smoothed.saturating_sub(spread(other))

@@ -4,7 +4,8 @@ use katakv_wire::wire::BootstrapId;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Its clones share the value. Every request reads it, so it takes no lock.
+/// The bootstrap id from the latest response. Clones share the value. Every request reads it, so it is an
+/// atomic instead of a lock.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct LatestBootstrap(Arc<AtomicU64>);
 

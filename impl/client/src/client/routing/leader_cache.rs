@@ -1,7 +1,7 @@
 //! The last known leader of each partition. It is a cache, and may be wrong or lost at any time. The
 //! node that is asked decides, so a wrong entry costs a redirect.
 //!
-//! There are two sources: the elections that nodes publish, and their replies. The core's [`Directory`]
+//! The cache has two sources: the elections that nodes publish, and their replies. The core's [`Directory`]
 //! decides which one counts.
 
 use katakv_core::{Directory, Elected, NodeId, PARTITIONS, Partition, REPLICAS, Refusal};
@@ -29,14 +29,15 @@ impl LeaderCache {
         self.directory(partition).leader()
     }
 
-    /// A reply said who leads, or that it is not known. A node that does not hold the partition is ignored:
-    /// the reply comes from outside.
+    /// Records the leader that a reply has named, or `None` if the leader is not known. Replies are outside
+    /// input, so a node that does not hold the partition counts as `None`.
     pub fn set(&self, partition: Partition, leader: Option<NodeId>) {
         let leader = leader.filter(|leader| self.layout.now().holds(*leader, partition));
         self.directory(partition).correct(leader);
     }
 
-    /// An election was published. One of an older epoch than is known changes nothing.
+    /// Records an election that a node has published. An election of an older epoch than the known one
+    /// changes nothing.
     pub fn record_election(&self, partition: Partition, result: Elected) {
         if self.directory(partition).hear(result) {
             self.elected_at.lock()[usize::from(partition.0)] = Some(Instant::now());
@@ -57,7 +58,7 @@ impl LeaderCache {
 /// round.
 #[derive(Debug)]
 pub(crate) struct LeaderSearch {
-    /// Three, and a joining replica during a move.
+    /// The partition's three replicas, and the joining replica during a move.
     replicas: Vec<NodeId>,
     asked: [bool; REPLICAS + 1],
     hint: Option<NodeId>,
@@ -75,7 +76,7 @@ impl LeaderSearch {
         }
     }
 
-    /// Whether the node that probably leads has no room.
+    /// Whether the probable leader has refused a write because its disk is nearly full.
     pub(crate) fn is_full(&self) -> bool {
         self.full.is_some() && self.full == self.hint
     }
@@ -95,15 +96,15 @@ impl LeaderSearch {
         self.hint = leader.or(self.hint);
     }
 
-    /// `node` leads but cannot accept the write yet. Nobody else can, so the round ends, and the next one
-    /// begins there.
+    /// Ends the round, and starts the next one at `node`. Call this when `node` leads but cannot accept the
+    /// write yet, since no other replica can accept it either.
     pub(crate) fn wait_for(&mut self, node: NodeId) {
         self.hint = Some(node);
         self.asked = [true; REPLICAS + 1];
     }
 
-    /// Goes on as a refusal of `node` says. Returns the leader that it names, or `None` if it says nothing
-    /// about that.
+    /// Updates the search with a refusal from `node`. Returns `None` if the refusal says nothing about the
+    /// leader. Otherwise returns the leader that it names, which is `Some(None)` if `node` knows none.
     pub(crate) fn follow(&mut self, node: NodeId, refusal: &Refusal) -> Option<Option<NodeId>> {
         let leader = match refusal {
             Refusal::NotLeader { leader } => *leader,
@@ -116,15 +117,15 @@ impl LeaderSearch {
                 self.full = self.hint;
                 return None;
             }
-            // Any node may refuse so, not only the leader: the others are asked who that is.
+            // Any replica may give these refusals, not only the leader, so go on and ask the others.
             _ => return None,
         };
         self.set_hint(leader);
         Some(leader)
     }
 
-    /// If the partition has other replicas by now, the round goes on among these. No replica is asked twice in it: a silent one
-    /// would hold up the operation again.
+    /// Continues the round among `replicas`, if the partition's replicas have changed. No replica is asked
+    /// twice in a round, because a silent one would hold up the operation again.
     pub(crate) fn update_replicas(&mut self, replicas: Vec<NodeId>) {
         if replicas.len() != self.replicas.len() || !replicas.iter().all(|node| self.replicas.contains(node))
         {

@@ -26,13 +26,14 @@ const PROBE_INTERVAL: Duration = Duration::from_millis(250);
 #[derive(Clone, Copy, Debug)]
 struct Candidate {
     node: NodeId,
-    /// `None` if it was not measured or does not reply.
+    /// The replica's latency. `None` if it has not been measured or does not reply.
     estimate: Option<LatencyEstimate>,
-    /// Whether it has said that it lacks what the session has seen.
+    /// Whether the replica has reported that it lacks what the session has seen.
     behind: bool,
 }
 
-/// The nearest replica. `before` is the previous one. `None` if none was measured.
+/// Returns the nearest replica, or `None` if none has been measured. The previous choice `before` is kept
+/// unless another replica is clearly faster.
 fn nearest(candidates: &[Candidate], before: Option<NodeId>) -> Option<NodeId> {
     let measured = || {
         candidates
@@ -67,14 +68,14 @@ struct State {
 #[derive(Clone, Debug, Default)]
 struct NodeLatency {
     estimate: Option<LatencyEstimate>,
-    /// How far it has applied each partition in which it was behind a session.
+    /// How far the node has applied each partition in which it was behind a session.
     behind: [Option<EntryId>; PARTITIONS as usize],
-    /// Whether it is being measured.
+    /// Whether a probe of the node is in progress.
     probing: bool,
 }
 
 impl Nearest {
-    /// For a cluster of so many nodes.
+    /// Creates the state for a cluster with this number of nodes, none of them measured.
     pub(crate) fn new(nodes: usize) -> Nearest {
         Nearest(Mutex::new(State {
             nodes: vec![NodeLatency::default(); nodes],
@@ -125,7 +126,8 @@ impl Nearest {
         nodes_to_probe
     }
 
-    /// A node has replied with this status after this time, or not at all.
+    /// Records the result of a probe: the round trip and the node's status, or `None` if the node has not
+    /// replied.
     pub(crate) fn record_probe(&self, node: NodeId, response: Option<(Duration, &Status)>) {
         let measured = &mut self.0.lock().nodes[usize::from(node.0)];
         measured.probing = false;
@@ -144,12 +146,13 @@ impl Nearest {
         }
     }
 
-    /// A node did not reply to a read.
+    /// Drops the estimate of a node that has not replied to a read.
     pub(crate) fn failed(&self, node: NodeId) {
         self.0.lock().nodes[usize::from(node.0)].estimate = None;
     }
 
-    /// A replica answered a read, or refused it because it has only applied up to `behind`.
+    /// Records a replica's reply to a read. `behind` is `None` if the replica has answered, and its last
+    /// applied entry if it has refused because it lags.
     pub(crate) fn read(&self, node: NodeId, partition: Partition, behind: Option<EntryId>) {
         self.0.lock().nodes[usize::from(node.0)].behind[usize::from(partition.0)] = behind;
     }

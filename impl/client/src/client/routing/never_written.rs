@@ -11,13 +11,15 @@ use std::future::pending;
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// Most reads are answered sooner, and cost the leader nothing.
+/// How long a read waits before the leader is asked about its position. Most reads are answered sooner, and
+/// so cost the leader nothing.
 const ASKED_AFTER: Duration = Duration::from_millis(50);
 
 impl Cluster {
-    /// Runs beside a read under `seen`. Returns only once the leader has shown that no client was ever given `seen`.
-    /// `key` makes any key of the partition.
-    pub(crate) async fn refute(
+    /// Returns an error once the leader has shown that no client was ever given the position `seen`, and
+    /// otherwise never returns. The caller races this against a read that needs `seen`. `key` returns any key
+    /// of the partition.
+    pub(crate) async fn fail_if_never_written(
         &self,
         partition: Partition,
         seen: EntryId,
@@ -31,7 +33,8 @@ impl Cluster {
             .caused_by(Some(Cause::NeverWritten))
     }
 
-    /// `None` if the leader does not answer.
+    /// Asks the leader whether this cluster has never written the entry `seen`. Returns `None` if the leader
+    /// does not answer.
     pub(crate) async fn is_never_written(
         &self,
         partition: Partition,
@@ -67,7 +70,7 @@ impl Cluster {
         Some(committed.epoch == seen.epoch)
     }
 
-    /// The leader, and the position at which it has answered a linearizable `read`.
+    /// Sends the linearizable `read`, and returns the leader and the position at which it has answered.
     async fn committed(&self, partition: Partition, read: &RequestBody) -> Option<(NodeId, EntryId)> {
         let response = self.ask_leader(partition, read, 0).await.ok()?;
         match response.reply {

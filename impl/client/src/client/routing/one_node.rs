@@ -1,8 +1,8 @@
-//! One request to one node, and whether it was that node that answered.
+//! Sends one request to one node, and checks that the reply comes from that node.
 //!
-//! An address may have gone to somebody else. Each request names its cluster, so a node of another cluster executes nothing. What
-//! another node of this cluster answers about a partition is right, because its replica decides. In both cases the next request
-//! goes to the node's next address.
+//! A node's address may have been reassigned. Each request names its cluster, so a node of another cluster
+//! executes nothing. If another node of this cluster answers about a partition, the answer is valid, because
+//! its replica decides. In both cases the next request goes to the node's next address.
 
 use super::cluster::{Caller, Cluster};
 use katakv_core::session::answers;
@@ -17,7 +17,7 @@ use katakv_wire::wire::{
 };
 
 impl Cluster {
-    /// A node's status.
+    /// Asks `node` for its status.
     pub async fn status(&self, node: NodeId) -> Result<Status, AttemptError> {
         self.status_within(node, self.short_timeout()).await
     }
@@ -49,7 +49,8 @@ impl Cluster {
         request: ClientRequest,
         within: Timeout,
     ) -> Result<ClientReply, AttemptError> {
-        // Routers and nodes have their own ways to follow.
+        // Only a plain client starts to follow the layout here. Routers and nodes follow it by their own
+        // means.
         if let Caller::Own = self.caller {
             self.keep_following();
         }
@@ -69,7 +70,8 @@ impl Cluster {
             .map_err(AttemptError::Failed)
     }
 
-    /// Notes if `node` is not at `endpoint`. Then only a reply about a partition counts.
+    /// Checks that `reply` comes from `node`. If it does not, the next request goes to the node's next
+    /// address, and a reply that is not about a partition may be turned into an error.
     pub(super) fn check_sender(
         &self,
         node: NodeId,
@@ -81,17 +83,18 @@ impl Cluster {
             Ok(ClientReply::Status(status)) => Some(status.node),
             Ok(ClientReply::Elected(elections)) => Some(elections.node),
             Ok(ClientReply::Failed(Error::WrongCluster(_))) => None,
-            // It may only be slow.
+            // After a timeout, keep the address: the node may only be slow.
             Ok(_) | Err(CallError::TimedOut { sent: true, .. }) => Some(node),
             Err(_) => None,
         };
         if sender == Some(node) {
             return reply;
         }
-        self.routes.missed(node, endpoint);
+        self.routes.note_no_answer(node, endpoint);
         match reply? {
             ClientReply::Failed(Error::WrongCluster(wrong)) => Err(other_cluster(endpoint, wrong)),
-            // While only the configuration says who is where, `katakv status` shows that it is out of order.
+            // While the node list comes only from the configuration, pass the status on, so that
+            // `katakv status` can show that the addresses are out of order.
             ClientReply::Status(other) if self.known.now().list().version > 0 => {
                 Err(other_node(endpoint, other.node))
             }
@@ -107,7 +110,7 @@ impl Cluster {
         }
     }
 
-    /// Has the replica of `partition` at `node` answer.
+    /// Sends `body` to the replica of `partition` at `node`, once.
     pub(crate) async fn ask(
         &self,
         node: NodeId,
@@ -124,12 +127,12 @@ impl Cluster {
         self.response(body, self.call_within(node, request, within).await?)
     }
 
-    /// A replica's answer to `body`, if `reply` is one.
+    /// Extracts the replica's response to `body` from `reply`. A refusal or any other reply becomes an error.
     pub(super) fn response(&self, body: &RequestBody, reply: ClientReply) -> Result<Response, AttemptError> {
         match reply {
             ClientReply::Partition(response) if answers(body, &response.reply) => {
                 self.check_cluster(response.cluster)?;
-                // A node that has yet to join its cluster names none.
+                // A node that has not joined its cluster yet names no bootstrap. Keep the known one then.
                 self.bootstrap.set(response.bootstrap.or(self.bootstrap.get()));
                 response
                     .refused()
@@ -159,19 +162,20 @@ impl Cluster {
                 Ok(answer) => return Ok(answer),
                 Err(error) => error,
             };
-            self.routes.missed(node, &endpoint);
+            self.routes.note_no_answer(node, &endpoint);
             Err(AttemptError::Failed(error))
         };
         self.at_any_address(node, ask).await
     }
 
-    /// Asks again while `node` is not there, and has further addresses.
+    /// Calls `ask`, and repeats it for each further address of `node` as long as the node is unreachable.
     async fn at_any_address<T, F>(&self, node: NodeId, ask: impl Fn() -> F) -> Result<T, AttemptError>
     where
         F: Future<Output = Result<T, AttemptError>>,
     {
         // The address in use may no longer be a known one, if the list has been corrected since.
-        let (in_use, mut others) = (self.endpoint(node)?, self.routes.addresses(node));
+        let in_use = self.endpoint(node)?;
+        let mut others = self.routes.addresses(node);
         others.retain(|address| address != in_use.address());
         for _ in others {
             match ask().await {

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
-/// Measurements under way. They go on when nobody waits for them any more: they have timeouts of their own.
+/// The measurements in progress. Dropping this lets them go on, because they have timeouts of their own.
 struct Measurements(JoinSet<()>);
 
 impl Drop for Measurements {
@@ -44,7 +44,8 @@ impl Cluster {
                 nearest.record_probe(node, None);
                 continue;
             };
-            let (nearest, cluster) = (Arc::clone(nearest), self.id());
+            let nearest = Arc::clone(nearest);
+            let cluster = self.id();
             let nodes = self.clone();
             measuring.0.spawn(async move {
                 let began = Instant::now();
@@ -61,7 +62,7 @@ impl Cluster {
         measuring
     }
 
-    /// Keeps what a read at `node` says about the replica.
+    /// Updates the measurements of `node` with the result of a read, if reads prefer the nearest replica.
     pub(crate) fn observe_read(&self, node: NodeId, partition: Partition, error: Option<&AttemptError>) {
         let Some(nearest) = &self.nearest else {
             return;

@@ -1,5 +1,6 @@
-//! Where this process reaches each node. It may know several addresses: that of its configuration, that of the cluster's list, and
-//! one that it has found through `join`. It keeps to one until that fails, or somebody else answers there.
+//! Chooses the address at which this process reaches each node. A node may have several: one from the
+//! configuration, one from the cluster's node list, and one found through `join`. The process keeps to one
+//! address until that fails, or until somebody else answers there.
 
 use katakv_core::NodeId;
 use katakv_wire::Address;
@@ -20,7 +21,7 @@ pub(super) struct Routes {
     pub(super) own_node: OnceLock<(NodeId, Connector)>,
     known: KnownLayout,
     pub(super) found: Mutex<BTreeMap<NodeId, Address>>,
-    /// The endpoint in use, and whether it has failed.
+    /// For each node, the endpoint in use, and whether it has failed.
     chosen: RwLock<BTreeMap<NodeId, (Arc<Endpoint>, bool)>>,
 }
 
@@ -41,11 +42,13 @@ impl Routes {
         })
     }
 
-    /// The most likely one first. That is the one in the configuration: this process may reach the node another way than others
-    /// do. A node that was given a new address listens at its former one until it restarts.
+    /// Returns the addresses of `node`, the most likely one first. The configured address comes first,
+    /// because this process may reach the node by another route than others do. The former address is
+    /// included, because a node that was given a new address listens at the former one until it restarts.
     pub(super) fn addresses(&self, node: NodeId) -> Vec<Address> {
         let (layout, found) = (self.known.now(), self.found.lock());
-        let (list, configured) = (layout.list(), self.configured.get(usize::from(node.0)));
+        let list = layout.list();
+        let configured = self.configured.get(usize::from(node.0));
         let former = list.remarks.former.iter().rfind(|(of, _)| *of == node);
         let all = [
             configured.filter(|address| !list.is_former(node, address)),
@@ -62,7 +65,8 @@ impl Routes {
         addresses
     }
 
-    /// `None` if there is no such node, or no longer.
+    /// Returns the endpoint to use for `node`, and moves on to the next address after a failure. Returns
+    /// `None` if the node does not exist or was removed.
     pub(super) fn endpoint(&self, node: NodeId) -> Option<Arc<Endpoint>> {
         if let Some((endpoint, false)) = self.chosen.read().get(&node) {
             return Some(Arc::clone(endpoint));
@@ -95,8 +99,8 @@ impl Routes {
         }
     }
 
-    /// `node` has not answered at `endpoint`. The next request goes to its next address.
-    pub(super) fn missed(&self, node: NodeId, endpoint: &Endpoint) {
+    /// Records that `node` has not answered at `endpoint`, so that the next request goes to its next address.
+    pub(super) fn note_no_answer(&self, node: NodeId, endpoint: &Endpoint) {
         if let Some((chosen, has_failed)) = self.chosen.write().get_mut(&node) {
             *has_failed |= chosen.address() == endpoint.address();
         }
@@ -130,9 +134,9 @@ mod tests {
         };
         let fail = |()| {
             let endpoint = routes.endpoint(NODE).unwrap();
-            routes.missed(NODE, &Endpoint::new(at(9), None));
+            routes.note_no_answer(NODE, &Endpoint::new(at(9), None));
             assert!(Arc::ptr_eq(&endpoint, &routes.endpoint(NODE).unwrap()));
-            (0..2).for_each(|_| routes.missed(NODE, &endpoint));
+            (0..2).for_each(|_| routes.note_no_answer(NODE, &endpoint));
             endpoint
         };
         assert!(Arc::ptr_eq(&fail(()), &fail(())), "its connections stay");

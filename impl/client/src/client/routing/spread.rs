@@ -80,7 +80,8 @@ impl Spread {
         self.nodes.insert(node, next);
     }
 
-    /// The order in which `replicas` are asked: the good followers, the leader, and then the slow replicas.
+    /// Returns the order in which to ask `replicas`: the good followers, the leader, and then the slow
+    /// replicas.
     pub(super) fn order(
         &self,
         replicas: [NodeId; REPLICAS],
@@ -114,7 +115,7 @@ impl Spread {
         ranked.map(|(_, node)| node)
     }
 
-    /// What is known of `node`, unless that has expired.
+    /// Returns the measurement of `node`, unless it has expired.
     fn measurement(&self, node: NodeId, now: Instant) -> Option<Measurement> {
         let found = *self.nodes.get(&node)?;
         let unused_for = now - found.last_at;

@@ -4,8 +4,9 @@
 //! has caught up when nobody else has. Each may wait for a bounded time. After the last one, the next round
 //! begins, until the deadline. Without a preference, `spread.rs` chooses the order.
 //!
-//! A replica that is sick or cut off may be far behind. In the first round it is told to refuse a session's read, unless
-//! no other one is left to ask. It is avoided for a while then, as one that does not answer is.
+//! A replica that is sick or cut off may be far behind. In the first round, a session read tells such a
+//! replica to refuse, unless no other replica is left to ask. After refusing, the replica is avoided for a
+//! while, like one that does not answer.
 
 use super::avoided::Standing;
 use super::cluster::Cluster;
@@ -27,7 +28,7 @@ use tokio::time::Instant;
 pub(crate) struct Pins([Mutex<Option<NodeId>>; PARTITIONS as usize]);
 
 impl Pins {
-    /// The reads of `partition` begin at `node`.
+    /// Creates pins that send the reads of `partition` to `node` first.
     pub(crate) fn at(partition: Partition, node: NodeId) -> Pins {
         let pins = Pins::default();
         *pins.0[usize::from(partition.0)].lock() = Some(node);
@@ -36,7 +37,7 @@ impl Pins {
 }
 
 impl Cluster {
-    /// Has any replica of `partition` answer.
+    /// Sends `body` to the replicas of `partition` in turn, until one answers or the time is up.
     pub(super) async fn ask_replicas(
         &self,
         partition: Partition,
@@ -49,7 +50,8 @@ impl Cluster {
         let mut attempts = Attempts::default();
         let mut is_first_round = true;
         loop {
-            let (mut undecided, mut is_heard) = (None::<Response>, false);
+            let mut undecided = None::<Response>;
+            let mut is_heard = false;
             let mut is_busy = false;
             let mut order = self.order(partition, body).await;
             if let Some(pin) = pin {
@@ -73,9 +75,10 @@ impl Cluster {
                 } else {
                     Wait::UpTo(ms)
                 };
-                // A silent replica leaves time for the others.
+                // Give up on a silent replica early enough to leave time for the others.
                 let silence = backoff.silence_of(node).min(SILENCE.max(left / 2));
-                // A replica that waits until the deadline can still say how far it is.
+                // Allow time beyond the wait, so that a replica that waits until the deadline can still
+                // report how far it is.
                 let attempt = Timeout::of(left.max(wait + SILENCE));
                 let attempt = attempt.or_silence(silence).with_wait(wait);
                 let began = Instant::now();
@@ -96,7 +99,8 @@ impl Cluster {
                         }
                         return Ok(response);
                     }
-                    // A replica that knows of the truncation says more than one that does not.
+                    // Keep an answer that reports a truncation, because it says more than an answer that does
+                    // not.
                     Ok(response) => match undecided {
                         Some(Response {
                             reply:
@@ -129,7 +133,7 @@ impl Cluster {
                 return Err(Error::Invalid(why.to_owned()));
             }
             if !is_heard {
-                self.look_elsewhere(partition).await;
+                self.ask_others_for_layout(partition).await;
             }
             is_first_round = false;
             backoff.wait().await;
@@ -164,8 +168,8 @@ impl Cluster {
     }
 }
 
-/// The preferred replica, then the others in the order of the placement, then the leader unless it is
-/// preferred.
+/// Orders the replicas: the preferred replica `first`, then the others in the order of the placement, then
+/// the leader unless it is preferred.
 fn order(replicas: [NodeId; REPLICAS], first: Option<NodeId>, leader: Option<NodeId>) -> [NodeId; REPLICAS] {
     let mut order = replicas;
     order.sort_by_key(|node| match Some(*node) {

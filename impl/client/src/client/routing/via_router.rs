@@ -1,4 +1,5 @@
-//! Requests through a router: it finds the node, so each is one request and one reply.
+//! Sends requests through a router. The router finds the node, so each operation is one request and one
+//! reply.
 
 use super::latest_bootstrap::LatestBootstrap;
 use katakv_core::Reply;
@@ -20,11 +21,12 @@ use tokio::time::Instant;
 /// How much longer than an operation's deadline to wait for the router to say that it could not meet it.
 const ROUTER_GRACE: Duration = Duration::from_secs(1);
 
-/// After so long without a sign of progress, a request is sent again on a new connection. That doubles each time.
+/// After this long without a sign of progress, a request is sent again on a new connection. The time doubles
+/// with each such attempt.
 const ROUTER_SILENCE: Duration = Duration::from_secs(1);
 
-/// Whether there is time for another attempt that takes as long as the last one. If it were cut off, nobody could say
-/// what became of a write, or what the nodes had said.
+/// Whether there is time for another attempt that takes as long as `attempt`. An attempt that the deadline
+/// cuts off would leave a write's outcome unknown, and would lose the nodes' error messages.
 fn has_time(backoff: &Backoff, attempt: Duration) -> bool {
     backoff
         .remaining()
@@ -52,7 +54,7 @@ impl RouterClient {
         }
     }
 
-    /// The same router, with another deadline for each operation.
+    /// Returns a clone with another timeout for each operation.
     pub(crate) fn with_timeout(&self, timeout: Duration) -> RouterClient {
         RouterClient {
             timeout,
@@ -64,7 +66,7 @@ impl RouterClient {
         self.endpoint.address()
     }
 
-    /// Has the router answer a request about upgrades or the layout. It is sent once.
+    /// Sends a request about upgrades or the layout to the router, once.
     pub(crate) async fn ask_about_upgrades(&self, request: UpgradeRequest) -> Result<UpgradeReply, Error> {
         let finishes = matches!(request, UpgradeRequest::Finish | UpgradeRequest::FinishWithout(_));
         let within = Timeout::of(self.timeout.saturating_add(ROUTER_GRACE));
@@ -91,8 +93,8 @@ impl RouterClient {
         }
     }
 
-    /// Sends a request to the router. If the router surely did not get it, it is sent again: a router may be
-    /// restarted at any time. If the router may have got it, it is sent again unless a second copy could do
+    /// Sends a request to the router. If the request certainly did not arrive, it is sent again, because a
+    /// router may restart at any time. If it may have arrived, it is sent again unless a second copy could do
     /// harm.
     pub(crate) async fn send(
         &self,
@@ -108,16 +110,18 @@ impl RouterClient {
             _ => (false, true),
         };
         let mut backoff = Backoff::new(self.timeout.saturating_add(ROUTER_GRACE));
-        let (mut last, mut maybe_applied) = ("no time was left to ask it".to_owned(), false);
+        let mut last = "no time was left to ask it".to_owned();
+        let mut maybe_applied = false;
         let mut silence = ROUTER_SILENCE;
         while let Some(left) = backoff.remaining() {
-            let (token, began) = (self.endpoint.own_token(), Instant::now());
+            let token = self.endpoint.own_token();
+            let began = Instant::now();
             let attempt = match repeatable && self.endpoint.sends_signs() {
                 true => Timeout::of(left).or_silence(silence),
                 false => Timeout::of(left),
             };
             match self.endpoint.call(cluster, token, request.clone(), attempt).await {
-                // The router gives up when its own time has passed. This client may have more.
+                // The router has given up at its own timeout. Retry if this client has time left.
                 Ok(ClientReply::Failed(Error::Unavailable { attempts })) => {
                     if !has_time(&backoff, began.elapsed()) {
                         return Err(Error::unanswered(attempts, maybe_applied));
@@ -131,13 +135,14 @@ impl RouterClient {
                     maybe_applied = true;
                 }
                 Ok(ClientReply::Failed(error @ Error::OutcomeUnknown { .. })) => return Err(error),
-                // It says that nothing was changed, which may be wrong for an earlier attempt.
+                // The error says that nothing was changed, which may be wrong for an earlier attempt.
                 Ok(ClientReply::Failed(error)) if maybe_applied => {
                     last = error.to_string();
                     break;
                 }
                 Ok(ClientReply::Failed(error)) => return Err(error),
-                // Nobody can say any more what became of an earlier attempt.
+                // The partition has forgotten this client, so the outcome of an earlier attempt can no longer
+                // be learned.
                 Ok(ClientReply::Partition(Response {
                     reply: Reply::ClientExpired,
                     ..
@@ -145,7 +150,7 @@ impl RouterClient {
                     last = AttemptError::ClientExpired.to_string();
                     break;
                 }
-                // The entry that it names need not be the one that an earlier attempt has left.
+                // The entry that this reply names need not be the one that an earlier attempt has left.
                 Ok(ClientReply::Partition(Response {
                     reply: Reply::Unknown { .. },
                     ..

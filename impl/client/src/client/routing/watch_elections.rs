@@ -5,10 +5,10 @@ use katakv_core::{Elected, Epoch, NodeId, PARTITIONS};
 use katakv_wire::wire::{ClientReply, ClientRequest, Elections};
 use std::time::Duration;
 
-/// Longer than a node waits for an election before it replies.
+/// The timeout of a `Watch` request. It is longer than a node waits for an election before it replies.
 const WATCH_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// The pause after a reply without news, or none.
+/// The pause before the next `Watch` request, if the last one has failed or brought no new election.
 const WATCH_PAUSE: Duration = Duration::from_millis(200);
 
 impl Cluster {
@@ -40,7 +40,7 @@ impl Cluster {
         }
     }
 
-    /// Keeps what is new in `elections`. Returns whether anything is.
+    /// Records the new results in `elections`, and returns whether there were any.
     fn record_elections(&self, node: NodeId, known: &mut [Epoch], elections: &Elections) -> bool {
         if elections.node != node || self.check_cluster(elections.cluster).is_err() {
             return false;
@@ -53,7 +53,8 @@ impl Cluster {
             if *epoch > *known {
                 *known = *epoch;
                 is_new = true;
-                let (epoch, leader) = (*epoch, node);
+                let epoch = *epoch;
+                let leader = node;
                 self.leaders
                     .record_election(*partition, Elected { epoch, leader });
             }

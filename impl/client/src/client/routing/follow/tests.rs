@@ -93,10 +93,10 @@ async fn a_client_looks_at_the_layout_only_if_a_reply_does_not_fit_or_others_may
         for _ in 0..100 {
             match &error {
                 Some(error) => cluster.follow_refusal(NodeId(2), P, error).await,
-                None => cluster.look_elsewhere(P).await,
+                None => cluster.ask_others_for_layout(P).await,
             }
             assert_eq!(
-                cluster.last_look.lock().await.take().is_some(),
+                cluster.last_refresh.lock().await.take().is_some(),
                 looks,
                 "{nodes} {error:?}"
             );
@@ -112,8 +112,8 @@ async fn a_client_looks_at_the_layout_only_if_a_reply_does_not_fit_or_others_may
 async fn one_look_is_enough_for_a_moment() {
     let (cluster, mut looks) = (behind(3).await, Vec::new());
     for turn in 0..4 {
-        cluster.look(async { looks.push(turn) }).await;
-        tokio::time::advance(LOOK_PAUSE).await;
+        cluster.refresh_once(async { looks.push(turn) }).await;
+        tokio::time::advance(REFRESH_PAUSE).await;
     }
     assert_eq!(looks, [0, 2]);
 }
@@ -172,7 +172,9 @@ async fn a_node_is_found_although_the_address_in_use_is_no_longer_known() {
     let (cluster, node) = (behind(3).await, NodeId(2));
     let obsolete = Address::from(SocketAddr::from(([127, 0, 0, 1], 1)));
     cluster.routes.found.lock().insert(node, obsolete.clone());
-    cluster.routes.missed(node, &cluster.endpoint(node).unwrap());
+    cluster
+        .routes
+        .note_no_answer(node, &cluster.endpoint(node).unwrap());
     assert_eq!(cluster.endpoint(node).unwrap().address(), &obsolete);
     cluster.routes.found.lock().clear();
     let within = Timeout::of(Duration::from_secs(60));
