@@ -1,9 +1,9 @@
-//! A server in a process of its own: how `katakv dev`, the benchmark, the conformance suite and the tests all start
-//! the members of a cluster.
+//! Runs a server in a child process. `katakv dev`, the benchmark, the conformance suite and the tests all
+//! start the members of a cluster this way.
 //!
-//! A child has a pipe from its parent as stdin, and one that [watches it](parent_gone) stops when the pipe is closed.
-//! The parent closes it to stop the child; the system closes it however the parent dies. A child has a process group
-//! of its own, so the terminal's Ctrl-C does not reach it: the parent stops it.
+//! A child has a pipe from its parent as stdin, and stops when that pipe is closed, if it [watches the
+//! pipe](parent_gone). The parent closes it to stop the child; the system closes it however the parent dies.
+//! A child has a process group of its own, so the terminal's Ctrl-C does not reach it: the parent stops it.
 
 #![allow(missing_docs, reason = "for the other crates of the store alone")]
 
@@ -18,7 +18,7 @@ use std::time::Duration;
 /// How long a process may take to stop after its parent has ended.
 const ORPHAN_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Dropping it kills it.
+/// A child process. Dropping this value kills the process.
 #[derive(Debug)]
 pub struct Child {
     command: Command,
@@ -46,7 +46,7 @@ impl Child {
         })
     }
 
-    /// Kills it if it runs, and starts it as before.
+    /// Kills the process if it is running, and starts it again with the same command.
     pub fn restart(&mut self) -> io::Result<()> {
         self.kill();
         self.process = self.command.spawn()?;
@@ -61,26 +61,26 @@ impl Child {
         &self.command
     }
 
-    /// How it has ended, if it has.
+    /// Returns the exit status, if the process has ended.
     pub fn ended(&mut self) -> Option<ExitStatus> {
         self.process.try_wait().ok().flatten()
     }
 
-    /// The last line of its log, which says why it has ended.
+    /// Returns the last line of the process's log, which says why the process has ended.
     pub fn last_words(&self) -> String {
         let log = self.log.as_ref().and_then(|log| fs::read_to_string(log).ok());
         let line = log.as_deref().and_then(|log| log.lines().last());
         line.unwrap_or("its log is empty").to_owned()
     }
 
-    /// The most memory that it has taken since it started.
+    /// Returns the peak resident memory of the process since it started, in MiB.
     pub fn memory_peak_mib(&self) -> Option<u64> {
         let status = fs::read_to_string(format!("/proc/{}/status", self.pid())).ok()?;
         let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;
         Some(line.split_whitespace().next()?.parse::<u64>().ok()? >> 10)
     }
 
-    /// It does nothing until it is resumed, and does not notice.
+    /// Suspends the process with `SIGSTOP` until it is resumed. The process does not notice the signal.
     pub fn pause(&mut self) {
         self.signal(Signal::STOP);
     }
@@ -89,19 +89,19 @@ impl Child {
         self.signal(Signal::CONT);
     }
 
-    /// Asks it to stop cleanly, and does not wait.
+    /// Asks the process to stop cleanly, and does not wait.
     pub fn ask_to_stop(&mut self) {
         self.resume();
         self.process.stdin = None;
     }
 
-    /// Asks it to stop cleanly, and waits.
+    /// Asks the process to stop cleanly, and waits until it has ended.
     pub fn stop(&mut self) -> io::Result<ExitStatus> {
         self.ask_to_stop();
         self.process.wait()
     }
 
-    /// `kill -9`, also of what it has forked.
+    /// Kills the process and everything that it has forked, as `kill -9` does.
     pub fn kill(&mut self) {
         self.signal(Signal::KILL);
         // Nothing can be done about an error.
@@ -109,9 +109,9 @@ impl Child {
     }
 
     fn signal(&mut self, signal: Signal) {
-        // Once its end is known, its id may be another's.
+        // Once the process has been reaped, its id may belong to another process.
         if self.ended().is_none() {
-            // An error means that it has just ended.
+            // An error means that the process has just ended.
             let _ = kill_process_group(Pid::from_child(&self.process), signal);
         }
     }
@@ -123,13 +123,15 @@ impl Drop for Child {
     }
 }
 
-/// In a child: resolves when its parent has asked it to stop, or has ended. If the process does not end soon after
-/// that, it is ended: no parent may be left to kill it.
+/// Returns a future, for use in a child, that resolves when the parent has asked the child to stop or has
+/// ended. If the child does not end soon after that, a thread makes it exit, because no parent may be left to
+/// kill it.
 pub fn parent_gone() -> impl Future<Output = ()> {
     let (ended, gone) = tokio::sync::oneshot::channel::<()>();
-    // Not a task: a read of stdin cannot be cancelled, and the runtime would wait for it when it shuts down.
+    // Use a thread, not a task: a read of stdin cannot be cancelled, and the runtime would wait for it when
+    // it shuts down.
     std::thread::spawn(move || {
-        // An error ends it, too.
+        // A read error counts as the end of the pipe.
         let _ = io::copy(&mut io::stdin(), &mut io::sink());
         drop(ended);
         std::thread::sleep(ORPHAN_TIMEOUT);

@@ -9,7 +9,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// Each node's address, files and process. Dropping it kills the processes.
+/// The address, files and process of each node. Dropping this value kills the processes.
 #[derive(Debug)]
 pub struct LocalNodes<const N: usize> {
     /// The directory of the nodes' data and logs.

@@ -40,7 +40,7 @@ use values::{from_text, one_or_more, unless_empty};
 /// A file with every key, its meaning and its default value.
 pub const EXAMPLE: &str = include_str!("example.toml");
 
-/// How long a file may be. It may also be a pipe or a device, which need not end.
+/// The maximum size of a configuration file. The file may be a pipe or a device that never ends.
 const FILE_BYTES_MAX: usize = 1 << 20;
 
 /// Why a file is not a valid configuration. Correct it; `katakv config` prints an example.
@@ -49,19 +49,19 @@ pub enum ConfigError {
     /// The file cannot be read.
     #[error("cannot be read: {0}")]
     Read(#[from] std::io::Error),
-    /// It does not end, or it is something else than a configuration.
+    /// The file is too long: it never ends, or it is not a configuration.
     #[error("is longer than {FILE_BYTES_MAX} bytes, which no configuration is")]
     TooLong,
-    /// A key does not exist.
+    /// The file has a key that does not exist.
     #[error("unknown key `{key}`: {suggestion}")]
     UnknownKey {
         /// The key, with its section.
         key: String,
-        /// What may have been meant.
+        /// A hint at the key that may have been meant.
         suggestion: String,
     },
-    /// It is not TOML, a required key is missing, or a value has the wrong type. The message has line and
-    /// column.
+    /// The file is not TOML, a required key is missing, or a value has the wrong type. The message has line
+    /// and column.
     #[error("{0}")]
     Toml(#[from] toml::de::Error),
     /// The nodes and the placement do not fit together.
@@ -108,7 +108,7 @@ pub struct ConfigFile {
     /// The credentials, and who needs them.
     #[serde(default)]
     pub security: SecuritySettings,
-    /// The keys from before 0.1.0 that the file has, each with its name of today.
+    /// The keys in the file that have a name from before 0.1.0, each with its current name.
     #[serde(skip)]
     pub former_keys: Vec<(&'static str, &'static str)>,
 }
@@ -186,7 +186,7 @@ impl ConfigFile {
     /// Reads the file at `path`.
     ///
     /// # Errors
-    /// [`ConfigError`]
+    /// Returns a [`ConfigError`] if the file cannot be read or is not a valid configuration.
     pub fn load(path: &Path) -> Result<ConfigFile, ConfigError> {
         match text::read(std::fs::File::open(path)?, FILE_BYTES_MAX) {
             Err(error) if error.kind() == ErrorKind::FileTooLarge => Err(ConfigError::TooLong),

@@ -1,11 +1,12 @@
-//! Times, sizes and paths as people type them, in the file and on the command line.
+//! Parses times, sizes and paths as people type them, in the file and on the command line.
 
 use bytesize::ByteSize;
 use std::env;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// A time with its unit, such as `1.5s`, `2H` or `1h 30min`, in whole milliseconds.
+/// Parses a time with its unit, such as `1.5s`, `2H` or `1h 30min`. The time must be a whole number of
+/// milliseconds.
 pub fn duration(text: &str) -> Result<Duration, String> {
     let mut units = text.split(|letter: char| !letter.is_alphabetic());
     if units.any(|unit| unit == "M") {
@@ -18,12 +19,13 @@ pub fn duration(text: &str) -> Result<Duration, String> {
     time.ok_or_else(|| format!("`{text}` is no time: write it as 500ms, 1.5s, 15m, 12h or 7d"))
 }
 
-/// A number of `unit`s, or a time that is a whole number of them.
+/// Parses a number of `unit`s. The text is a plain number, or a time that is a whole multiple of `unit`.
 pub fn time_in(unit: Duration, text: &str) -> Result<u64, String> {
     if let Ok(number) = text.trim().parse() {
         return Ok(number);
     }
-    let (ms, unit_ms) = (duration(text)?.as_millis(), unit.as_millis());
+    let ms = duration(text)?.as_millis();
+    let unit_ms = unit.as_millis();
     let number = u64::try_from(ms / unit_ms)
         .ok()
         .filter(|_| ms.is_multiple_of(unit_ms));
@@ -35,7 +37,8 @@ pub fn time_in(unit: Duration, text: &str) -> Result<u64, String> {
     })
 }
 
-/// A number of units of so many bytes, or a size such as `64MiB` or `1.5 GB`, which is rounded up to one.
+/// Parses a number of units of `unit` bytes. The text is a plain number, or a size such as `64MiB` or
+/// `1.5 GB`, which is rounded up to a whole unit.
 pub fn size_in(unit: u64, text: &str) -> Result<u64, String> {
     let text = text.trim();
     if let Ok(number) = text.parse() {
@@ -49,14 +52,15 @@ pub fn size_in(unit: u64, text: &str) -> Result<u64, String> {
     size.ok_or_else(|| format!("`{text}` is no size: write it as 65536, 64KiB, 64MiB or 1.5GB"))
 }
 
-/// `~` at the beginning of a path is the home directory, as in a shell.
+/// Expands `~` at the beginning of a path to the home directory, as a shell does.
 pub fn path(path: PathBuf) -> Result<PathBuf, String> {
     path_with(env::home_dir(), path)
 }
 
 fn path_with(home: Option<PathBuf>, path: PathBuf) -> Result<PathBuf, String> {
     let first = path.iter().next().and_then(|first| first.to_str());
-    // 0.1.0 has made a folder with that name, and the data is there.
+    // Keep a path that exists as written: 0.1.0 created a folder with that literal name, and the data is
+    // there.
     if !first.is_some_and(|first| first.starts_with('~')) || path.exists() {
         return Ok(path);
     }
@@ -70,13 +74,14 @@ fn path_with(home: Option<PathBuf>, path: PathBuf) -> Result<PathBuf, String> {
     }
 }
 
-/// The text of a configuration, in which each time and size has become the number that its key asks for. So the parser's
-/// errors still have the right lines. A value may lack its quotes.
+/// Rewrites a configuration's text so that each time and size is the plain number that its key expects.
+/// Rewriting the text keeps the line numbers in the parser's errors right. A time or size may lack its
+/// quotes.
 pub(super) fn with_numbers(text: &str) -> Result<String, String> {
     let mut plain = String::new();
     for (number, line) in (1..).zip(text.lines()) {
         let (code, comment) = line.split_at(line.find('#').unwrap_or(line.len()));
-        // A table may stand in one line.
+        // An inline table has several settings on one line.
         for setting in code.split_inclusive([',', '{', '}']) {
             let converted = as_number(setting).map_err(|why| format!("line {number}: {why}"))?;
             plain += converted.as_deref().unwrap_or(setting);
@@ -87,13 +92,15 @@ pub(super) fn with_numbers(text: &str) -> Result<String, String> {
     Ok(plain)
 }
 
-/// `key = value` with a number as its value, if the key wants one and the value has a unit or quotes.
+/// Rewrites `key = value` with a plain number as its value, if the key expects a time or size and the value
+/// has a unit or quotes. Otherwise returns `None`.
 fn as_number(setting: &str) -> Result<Option<String>, String> {
     let Some((key, rest)) = setting.split_once('=') else {
         return Ok(None);
     };
     let (value, end) = rest.split_at(rest.find([',', '}']).unwrap_or(rest.len()));
-    let (name, value) = (key.trim(), value.trim());
+    let name = key.trim();
+    let value = value.trim();
     let is_key = name
         .chars()
         .all(|letter| letter.is_ascii_alphanumeric() || "_.".contains(letter));

@@ -7,14 +7,15 @@ use toml::{Table, Value};
 /// How similar a key must be to be suggested: Jaro-Winkler, from 0 to 1.
 const SIMILARITY_MIN: f64 = 0.75;
 
-/// The keys from before 0.1.0, each with its name of today.
+/// The keys from before 0.1.0, each with its current name.
 const FORMER: [(&str, &str); 3] = [
     ("limits.lives_max", "limits.ttl_keys_max"),
     ("node.owners", "node.workers"),
     ("router.deadline_ms", "router.timeout_ms"),
 ];
 
-/// Checks that every key of `table` exists. Returns those that have a former name.
+/// Checks that every key of `table` exists. Returns the keys that use a former name, each with its current
+/// name.
 pub(super) fn check(table: &Table) -> Result<Vec<(&'static str, &'static str)>, ConfigError> {
     let example: Table = EXAMPLE.parse().expect("the example is TOML");
     let known = paths(&example);
@@ -43,7 +44,7 @@ pub(super) fn check(table: &Table) -> Result<Vec<(&'static str, &'static str)>, 
     Err(ConfigError::UnknownKey { key, suggestion })
 }
 
-/// Every key of a table and of the tables in it: `limits`, `limits.window`, ...
+/// Returns the path of every key in `table` and in its nested tables, such as `limits` and `limits.window`.
 fn paths(table: &Table) -> Vec<String> {
     let mut paths = Vec::new();
     for (key, value) in table {

@@ -1,4 +1,4 @@
-//! The forms in which a file has its values.
+//! Deserializers for the values of the configuration file.
 
 use katakv_wire::Address;
 use serde::de::value::SeqAccessDeserializer;
@@ -17,7 +17,7 @@ where
     text.parse().map_err(serde::de::Error::custom)
 }
 
-/// The same, where an empty text stands for nothing.
+/// As [`from_text`], but an empty text gives `None`.
 pub(super) fn unless_empty<'de, D, T>(deserializer: D) -> Result<Option<T>, D::Error>
 where
     D: Deserializer<'de>,

@@ -12,7 +12,7 @@ use std::ffi::OsStr;
 use std::io;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 
-/// Tells systemd, if it started this process, that it is ready.
+/// Tells systemd that this process is ready, if systemd has started it.
 pub(crate) fn report_ready() {
     let Some(socket) = std::env::var_os("NOTIFY_SOCKET").filter(|socket| !socket.is_empty()) else {
         return;
@@ -27,7 +27,8 @@ pub(crate) fn report_ready() {
     }
 }
 
-/// A name that begins with `@` is an abstract one.
+/// Converts the value of `NOTIFY_SOCKET` into an address. A name that begins with `@` is in the abstract
+/// namespace.
 fn notify_address(socket: &OsStr) -> io::Result<SocketAddr> {
     #[cfg(target_os = "linux")]
     if let Some(name) = socket.as_encoded_bytes().strip_prefix(b"@") {

@@ -10,7 +10,8 @@ use serde_json::{Value, json};
 pub struct PartitionView<'a> {
     /// The partition.
     pub partition: Partition,
-    /// By node; `None` if the node is down or does not hold the partition.
+    /// The status of each replica, indexed by node id. `None` if the node is down or does not hold the
+    /// partition.
     pub replicas: Vec<Option<&'a PartitionStatus>>,
     /// The highest epoch that a replica reports.
     pub epoch: Epoch,
@@ -21,7 +22,8 @@ pub struct PartitionView<'a> {
 }
 
 impl PartitionView<'_> {
-    /// Whether the follower may have more than its leader knows of: it is away, or has confirmed nothing to this leader.
+    /// Whether `lag` is only an upper bound: the follower is down or has acknowledged nothing to this leader,
+    /// so it may have more entries than the leader knows.
     pub fn may_lack_less(&self, lag: &FollowerLag) -> bool {
         let is_up = self
             .replicas
@@ -30,14 +32,14 @@ impl PartitionView<'_> {
         lag.entries > 0 && (!is_up || self.led.is_some_and(|led| lag.entries == led.last.index.0))
     }
 
-    /// How many of its replicas are being rebuilt.
+    /// How many of the partition's replicas are being rebuilt.
     pub fn learners(&self) -> usize {
         let replicas = self.replicas.iter().flatten();
         replicas.filter(|replica| !replica.membership.is_voter()).count()
     }
 }
 
-/// The partitions, in order.
+/// Returns a view of each partition, in order.
 pub fn partitions(status: &ClusterStatus) -> impl Iterator<Item = PartitionView<'_>> {
     Partition::all().map(|partition| {
         let replicas = status.nodes.iter().map(|node| {
@@ -46,7 +48,7 @@ pub fn partitions(status: &ClusterStatus) -> impl Iterator<Item = PartitionView<
         });
         let replicas: Vec<Option<&PartitionStatus>> = replicas.collect();
         let epoch = replicas.iter().flatten().map(|state| state.epoch).max();
-        // A deposed leader may not know yet that it is: the one of the highest epoch leads.
+        // A deposed leader may not know that yet, so take the serving replica with the highest epoch.
         let leaders = (0..=u8::MAX).map(NodeId).zip(&replicas);
         let leaders = leaders.filter_map(|(node, state)| Some((node, state.filter(|state| state.serving)?)));
         let (leader, led) = leaders.max_by_key(|(_, state)| state.epoch).unzip();
@@ -60,7 +62,7 @@ pub fn partitions(status: &ClusterStatus) -> impl Iterator<Item = PartitionView<
     })
 }
 
-/// As JSON. Ids are texts, as everywhere in the output.
+/// Converts `status` to JSON. Ids are strings, as everywhere in the output.
 pub fn json(status: &ClusterStatus) -> Value {
     let cluster = status.nodes.iter().flatten().next().map(|node| node.cluster);
     let nodes = (0..=u8::MAX).map(NodeId).zip(&status.nodes);
@@ -72,7 +74,8 @@ pub fn json(status: &ClusterStatus) -> Value {
     })
 }
 
-/// Adds to the JSON of a status where the nodes are, which leave or were removed, and what moves. What is not known is `null`.
+/// Adds the layout to the JSON of a status: each node's address, whether it is leaving or removed, and the
+/// moves in progress. Unknown values are `null`.
 pub fn add_layout(status: &mut Value, layout: Option<&Layout>) {
     for (node, json) in (0..=u8::MAX)
         .map(NodeId)
@@ -91,7 +94,7 @@ pub fn add_layout(status: &mut Value, layout: Option<&Layout>) {
         .into();
 }
 
-/// `1536` as `1.5 KiB`.
+/// Formats a number of bytes, such as `1536` as `1.5 KiB`.
 pub fn size(bytes: u64) -> String {
     ByteSize(bytes).display().iec().to_string()
 }

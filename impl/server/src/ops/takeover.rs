@@ -15,7 +15,7 @@ pub struct Reports<'a> {
 }
 
 impl<'a> Reports<'a> {
-    /// The reports of the nodes that have answered.
+    /// Combines the status and the health reports of the nodes that have answered.
     pub fn new(status: &'a ClusterStatus, health_reports: &'a [HealthReport]) -> Reports<'a> {
         Reports {
             status,
@@ -23,11 +23,12 @@ impl<'a> Reports<'a> {
         }
     }
 
-    /// Why some partition would pause without `node`, if one would.
+    /// Returns an explanation if some partition would pause without `node`.
     pub fn why_needed(self, node: NodeId, layout: &Layout) -> Option<String> {
         let mut held = partitions(self.status).filter(|of| layout.holds(node, of.partition));
         held.find_map(|mut of| {
-            // A later epoch of the node itself leaves with it. It may even be one of another history.
+            // Ignore the epoch of `node` unless it leads: a later epoch that only `node` has stops mattering
+            // when it leaves, and may even belong to another history.
             let others = (0..)
                 .zip(&of.replicas)
                 .filter(|(id, _)| *id != usize::from(node.0));
@@ -72,13 +73,15 @@ impl<'a> Reports<'a> {
         self.why_no_tolerance(layout).is_none().into()
     }
 
-    /// Why the cluster might pause if one more node failed. With three replicas it never tolerates any two.
+    /// Returns an explanation if the cluster might pause when one more node fails. With three replicas, a
+    /// cluster never tolerates every pair of failures.
     pub fn why_no_tolerance(self, layout: &Layout) -> Option<String> {
         layout.nodes().find_map(|node| self.why_needed(node, layout))
     }
 
-    /// Whom `partition` would wait for in vain once it has these `members`. The `joining` replica gets the
-    /// log before that. Lag does not count: every commit is on one of the two replicas that stay.
+    /// Returns the replica that `partition` would wait for in vain once it has these `members`, if any. The
+    /// `joining` replica gets the log before then. Lag does not count, because every committed entry is on
+    /// one of the two replicas that stay.
     pub(super) fn missing_after_move(
         self,
         partition: Partition,
@@ -91,7 +94,7 @@ impl<'a> Reports<'a> {
         awaited(members, None, of_replica, of_link)
     }
 
-    /// The bad links between nodes that both run.
+    /// Returns the bad links between running nodes.
     pub fn bad_links(self) -> Vec<Awaited> {
         let mut links = Vec::new();
         for report in self.health_reports {
@@ -158,14 +161,15 @@ impl<'a> Reports<'a> {
             && self.health_reports.iter().any(|report| is_witness(report.node))
     }
 
-    /// What the leader says of its followers. `None` without a leader of the latest epoch.
+    /// Returns the followers that cannot take over, according to the leader. Returns `None` if there is no
+    /// report from a leader of the latest epoch.
     fn unfit_followers(self, of: &PartitionView<'_>) -> Option<Vec<(NodeId, TransferBlocker)>> {
         of.led.filter(|led| led.epoch == of.epoch)?;
         find(&self.health_report(of.leader?)?.followers, of.partition)
     }
 }
 
-/// What the replica at `node` says against itself.
+/// Returns the reason why the replica at `node` cannot take over, judging only by its own status.
 fn own_blocker(of: &PartitionView<'_>, node: NodeId) -> Option<TransferBlocker> {
     match of.replicas.get(usize::from(node.0)).copied().flatten() {
         None => Some(TransferBlocker::Silent),

@@ -1,4 +1,4 @@
-//! Has the nodes answer a client's requests.
+//! Serves one client connection of a router, and forwards its requests to the nodes.
 
 use super::slow_reads::{ByAddress, SlowReads};
 use katakv_client::client::Cluster;
@@ -25,15 +25,15 @@ use tokio::time::timeout;
 /// How often a router tells a client that it still works on a request. Otherwise the client would take the connection for dead.
 const SIGN_EVERY: Duration = Duration::from_millis(250);
 
-/// How many requests one connection may have in flight. Further ones are read when there are replies. A client opens
-/// another connection before that: so requests that wait for long do not hold up the others.
+/// How many requests one connection may have in flight. Further requests are read only as replies are sent. A
+/// client opens another connection before it reaches this limit, so slow requests do not hold up the others.
 const IN_FLIGHT_MAX: usize = 2 * katakv_client::client::IN_FLIGHT_MAX;
 
 /// What all connections of a router share.
 pub(super) struct Shared {
     cluster: Arc<Cluster>,
     pub(super) capacity: Arc<Capacity>,
-    /// Given when the router stops.
+    /// The signal that the router is stopping.
     pub(super) closing: Closing,
     admission: Admission,
     slow_reads: ByAddress,
@@ -64,7 +64,7 @@ pub(super) async fn serve(
         opened = opening::open(socket, credentials.as_ref(), &connection) => opened?,
         () = shared.closing.begun() => return Ok(()),
     };
-    // A port check sends nothing.
+    // The peer has sent nothing, as in a port check.
     let Some(opened) = opened else {
         return Ok(());
     };
@@ -145,14 +145,14 @@ impl Service for RouterService {
     }
 }
 
-/// The reply if too many requests wait for nodes.
+/// Builds the reply for a request that is refused because too many requests wait for nodes.
 fn busy() -> ClientReply {
     let attempts = "the router has too many requests in progress".to_owned();
     ClientReply::Failed(Error::unanswered(attempts, false))
 }
 
-/// The reply instead of a large one for which there is no memory. Only reads have large ones, so nothing was
-/// changed.
+/// Builds the reply that replaces a large reply for which there is no memory. Only reads have large replies,
+/// so nothing was changed.
 fn no_memory() -> ClientReply {
     let attempts = "the router has no memory for the reply: too many wait to be read".to_owned();
     ClientReply::Failed(Error::unanswered(attempts, false))

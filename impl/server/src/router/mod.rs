@@ -1,10 +1,10 @@
 //! The routing tier: takes clients' requests, has the right node answer, and passes the reply on.
 //! [`Cluster::send`] does that, for a router as for a client that asks the nodes itself.
 //!
-//! It is stateless. Connections to nodes, and who leads which partition, are caches that may be lost at any
-//! time. Nodes publish the elections that they win, and every reply corrects the cache. Session tokens pass
-//! through and are not kept. So a router may be killed, restarted or replaced in the middle of a session, and
-//! no guarantee changes.
+//! A router is stateless. Connections to nodes, and who leads which partition, are caches that may be lost at
+//! any time. Nodes publish the elections that they win, and every reply corrects the cache. Session tokens
+//! pass through and are not kept. So a router may be killed, restarted or replaced in the middle of a
+//! session, and no guarantee changes.
 //!
 //! Its connections have the same bounds as those of a node: see [`ConnectionBounds`]. A client that sends
 //! garbage, or does not read its replies, loses its connection. Others are not affected. `slow_reads` keeps a
@@ -45,19 +45,19 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(8);
 /// A router's configuration.
 #[derive(Clone, Debug)]
 pub struct RouterConfig {
-    /// Where it listens. Port 0 means any free port.
+    /// The addresses at which the router listens. Port 0 means any free port.
     pub listen: Vec<Address>,
-    /// Where it listens for clients of Redis, if anywhere.
+    /// The address at which the router listens for Redis clients, if any.
     pub redis: Option<Address>,
-    /// Where it serves the status page, metrics and health checks over HTTP, if anywhere.
+    /// The address at which the router serves the status page, metrics and health checks over HTTP, if any.
     pub http: Option<Address>,
     /// The nodes.
     pub nodes: Nodes,
     /// How long an operation may take, and which replica to read from first.
     pub options: ClientOptions,
-    /// The bounds on its clients' connections.
+    /// The bounds on the connections of the router's clients.
     pub connections: ConnectionBounds,
-    /// Where its credentials are. It may go without on a loopback address.
+    /// Where the router's credentials are. A router on a loopback address needs none.
     pub security: SecuritySettings,
 }
 
@@ -75,12 +75,12 @@ impl RouterConfig {
         Ok(self.connections.check()?)
     }
 
-    /// The router's credentials. `None` if it may go without.
+    /// Opens the router's credentials. Returns `None` if the router may run without them.
     pub(crate) fn credentials(&self) -> Result<Option<Credentials>, SecurityError> {
         self.security.open(Holder::Router, self.own_addresses())
     }
 
-    /// Everywhere it listens.
+    /// All addresses at which the router listens.
     fn own_addresses(&self) -> impl Iterator<Item = &Address> {
         self.listen.iter().chain(&self.redis).chain(&self.http)
     }
@@ -89,7 +89,7 @@ impl RouterConfig {
 /// Why a router did not start, or ended.
 #[derive(Debug, thiserror::Error)]
 pub enum RouterError {
-    /// It has no address. Give it one.
+    /// The router has no address to listen at. Give it one.
     #[error("the router listens nowhere. Give it an address")]
     NoAddress,
     /// Reads prefer a node that does not exist. Correct the configuration.
@@ -98,13 +98,13 @@ pub enum RouterError {
     /// Two servers have the same address. Correct the configuration.
     #[error(transparent)]
     SameAddress(#[from] SameAddress),
-    /// A bound on connections leaves no room to work. Correct the configuration.
+    /// A bound on connections is too small for the router to work. Correct the configuration.
     #[error(transparent)]
     Connections(#[from] BoundTooSmall),
     /// An address is in use, or not one of this machine. Choose another one.
     #[error(transparent)]
     Listen(#[from] ListenError),
-    /// It would be open to everybody, or its credentials cannot be used. Correct the configuration.
+    /// The router would be open to everybody, or its credentials cannot be used. Correct the configuration.
     #[error(transparent)]
     Security(#[from] SecurityError),
     /// A task has panicked. Start the router again, and report it.
@@ -118,7 +118,7 @@ pub struct Router {
     config: RouterConfig,
     credentials: Option<Credentials>,
     listeners: Vec<Listener>,
-    /// For clients of Redis.
+    /// The listeners for Redis clients.
     redis: Vec<Listener>,
     redis_settings: RedisSettings,
     http: Vec<Listener>,
@@ -126,7 +126,7 @@ pub struct Router {
 }
 
 impl Router {
-    /// Begins to listen.
+    /// Checks the configuration, and binds the router's listeners.
     pub async fn bind(config: RouterConfig) -> Result<Router, RouterError> {
         config.check()?;
         let credentials = config.credentials()?;
@@ -141,7 +141,7 @@ impl Router {
         })
     }
 
-    /// With other settings for clients of Redis.
+    /// Replaces the default settings for Redis clients.
     #[must_use]
     pub fn with_redis_settings(self, redis_settings: RedisSettings) -> Router {
         Router {
@@ -164,19 +164,19 @@ impl Router {
         Router { cluster, ..self }
     }
 
-    /// Where it listens, with the ports that the system has chosen.
+    /// The addresses at which the router listens, with the ports that the system has chosen.
     pub fn addresses(&self) -> io::Result<Vec<Address>> {
         self.listeners.iter().map(Listener::address).collect()
     }
 
-    /// Where it listens for clients of Redis, if anywhere.
+    /// The address at which the router listens for Redis clients, if any.
     pub fn redis_address(&self) -> io::Result<Option<Address>> {
         self.redis.first().map(Listener::address).transpose()
     }
 
-    /// Serves clients until `stop` is ready. Then it refuses new connections, answers the requests that it
-    /// has begun, and closes each connection between two requests. After eight seconds it drops those that
-    /// are left.
+    /// Serves clients until `stop` resolves. Then the router refuses new connections, answers the requests
+    /// that it has begun, and closes each connection between two requests. After eight seconds it drops the
+    /// remaining connections.
     ///
     /// # Errors
     /// [`RouterError::Panicked`].
@@ -184,7 +184,7 @@ impl Router {
         serve_until(stop, |stop| self.boxed(stop)).await
     }
 
-    /// [`Router::serve`], compiled in this crate alone.
+    /// Boxes the future of [`Router::serve`], so that it is compiled only in this crate.
     fn boxed(self, stop: BoxFuture<'static, ()>) -> BoxFuture<'static, Result<(), RouterError>> {
         Box::pin(self.serve(stop))
     }
@@ -202,11 +202,12 @@ impl Router {
         for address in &config.listen {
             tracing::info!(%address, "routing");
         }
-        // What the router asks on its own account needs no role.
+        // The router's own requests need no role, so they carry no access token.
         let cluster = Arc::new(cluster.for_client(None));
         // Dropping the set at the end ends every task.
         let mut tasks = JoinSet::new();
-        let (watching, following) = (Arc::clone(&cluster), Arc::clone(&cluster));
+        let watching = Arc::clone(&cluster);
+        let following = Arc::clone(&cluster);
         tasks.spawn(async move {
             watching
                 .for_each_node(|cluster, node| async move { cluster.watch(node).await })
@@ -230,13 +231,15 @@ impl Router {
         let mut accepting = JoinSet::new();
         for listener in redis {
             let clock = Arc::<Clock>::default();
-            let (watching, told) = (Arc::clone(&cluster), Arc::clone(&clock));
+            let watching = Arc::clone(&cluster);
+            let shared_clock = Arc::clone(&clock);
             let watch = move |cluster: Cluster, node| {
-                let clock = Arc::clone(&told);
+                let clock = Arc::clone(&shared_clock);
                 async move { cluster.watch_clock(node, &clock).await }
             };
             tasks.spawn(async move { watching.for_each_node(watch).await });
-            let (cluster, credentials) = (Cluster::clone(&cluster), credentials.clone());
+            let cluster = Cluster::clone(&cluster);
+            let credentials = credentials.clone();
             let gateway = Gateway::new(
                 cluster,
                 None,
@@ -267,7 +270,7 @@ impl Router {
         report_ready();
         tokio::select! {
             biased;
-            // Otherwise the router would run on without a listener.
+            // End the router if a task panics. Otherwise it could run on without a listener.
             () = panicked(&mut tasks) => return Err(RouterError::Panicked),
             () = panicked(&mut accepting) => return Err(RouterError::Panicked),
             () = stop => {}

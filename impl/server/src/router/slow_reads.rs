@@ -1,11 +1,12 @@
-//! Keeps the large reads of one address from taking all that the nodes can do.
+//! Keeps the large reads of one client address from using up the nodes' capacity.
 //!
-//! A node sees the router as one client, so it cannot share its memory fairly among the router's clients. The router
-//! also repeats every read that a node refuses or answers late. So a few thousand reads of large values would keep
-//! the nodes overloaded, with replies that come too late, until their deadlines.
+//! A node sees the router as one client, so it cannot share its memory fairly among the router's clients. The
+//! router also repeats every read that a node refuses or answers late. So a few thousand reads of large
+//! values would keep the nodes overloaded, with replies that come too late, until their deadlines.
 //!
-//! Therefore the slow reads of an address with a large backlog need a turn to go on. Slowness alone is no sign of
-//! overload: after a leader's pause all reads are slow, and a queue would only make them miss their deadlines.
+//! Therefore the slow reads of an address with a large backlog need a turn to go on. Slowness alone is no
+//! sign of overload: after a leader's pause all reads are slow, and a queue would only make them miss their
+//! deadlines.
 //!
 //! Writes, and requests on the Redis port, never need a turn.
 
@@ -21,16 +22,18 @@ use std::time::Duration;
 use tokio::sync::{Mutex, Semaphore};
 use tokio::time::{Instant, timeout};
 
-/// Within this time, a read can give up a silent replica and be answered by the next one.
+/// A read counts as slow after this time. That is enough to give up on a silent replica and get an answer
+/// from the next one.
 const SLOW_AFTER: Duration = Duration::from_secs(1);
 
-/// An address whose reads expect no more than this takes no turns. By default a node has room for those replies.
+/// The reads of an address need no turns while their expected replies total no more than this. By default a
+/// node has room for those replies.
 const BACKLOG_BYTES: u64 = 128 << 20;
 
 /// The expected size of all replies that the slow reads of one [`Group`] may ask for at a time.
 const TURNS_BYTES: u32 = 16 << 20;
 
-/// The weight of a reply in the moving average is one over this.
+/// Each reply has the weight `1 / AVERAGE_OVER` in the moving average of reply sizes.
 const AVERAGE_OVER: u32 = 8;
 
 /// The [`SlowReads`] of each address that has a connection.
@@ -58,7 +61,7 @@ impl ByAddress {
 pub(super) struct SlowReads([[Group; 2]; PARTITIONS as usize]);
 
 impl SlowReads {
-    /// [`Cluster::send`] for a client at this address.
+    /// Calls [`Cluster::send`] for a client at this address, and makes a slow read wait for its turn.
     pub(super) async fn send(
         &self,
         nodes: &Cluster,
@@ -92,7 +95,7 @@ impl SlowReads {
             return None;
         };
         let group = &self.0.get(usize::from(partition.0))?[usize::from(body.needs_leader())];
-        // A wait that the client allows lagging followers costs the nodes no work.
+        // Add the time that the client lets lagging followers wait, because waiting costs the nodes no work.
         let at_followers = wait.duration() * (REPLICAS as u32 - 1);
         Some((group, SLOW_AFTER + at_followers))
     }
@@ -100,12 +103,14 @@ impl SlowReads {
 
 /// The reads that share turns.
 struct Group {
-    /// The moving average of their replies, at most [`TURNS_BYTES`]. A request does not show the size of its reply.
+    /// The moving average of the reply sizes, at most [`TURNS_BYTES`]. It serves as the estimate, because a
+    /// request does not show the size of its reply.
     reply_bytes: AtomicU32,
-    /// Each read in progress holds a clone.
+    /// Counts the reads in progress: each holds a clone.
     reads: Arc<()>,
     turns: Semaphore,
-    /// Only the first read in this queue asks for a turn, so it goes by the latest average.
+    /// Only the first read in this queue asks for a turn, so that the size of the turn follows the latest
+    /// average.
     queue: Mutex<()>,
 }
 
@@ -129,14 +134,16 @@ impl Group {
         (Arc::strong_count(&self.reads) as u64 - 1) * u64::from(self.reply_bytes())
     }
 
-    /// Of two concurrent calls one may be lost, which does an average no harm.
+    /// Adds the size of `reply` to the moving average. One of two concurrent updates may be lost, which does
+    /// an average no harm.
     fn note(&self, reply: &ClientReply) {
         let bytes = reply.bytes().min(TURNS_BYTES as usize) as u32;
         let average = (self.reply_bytes() * (AVERAGE_OVER - 1) + bytes) / AVERAGE_OVER;
         self.reply_bytes.store(average, Ordering::Relaxed);
     }
 
-    /// Runs `read`. If it needs a turn and none is free, it is given up, and begins again when it has one.
+    /// Runs `read`. If the read needs a turn and none is free, it is cancelled, and starts again once it has
+    /// a turn.
     async fn run<F: Future<Output = Result<ClientReply, Error>>>(
         &self,
         read: impl Fn() -> F,
@@ -144,7 +151,8 @@ impl Group {
         slow_after: Duration,
         within: Duration,
     ) -> F::Output {
-        let (began, _counted) = (Instant::now(), Arc::clone(&self.reads));
+        let began = Instant::now();
+        let _counted = Arc::clone(&self.reads);
         {
             let mut reading = pin!(read());
             loop {

@@ -75,14 +75,16 @@ use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-/// Runs a node until `stop` resolves, or until it is removed from its cluster. It listens where the configuration says.
+/// Runs a node until `stop` resolves, or until it is removed from its cluster. The node listens where the
+/// configuration says.
 ///
 /// After `stop` the node transfers its leadership to other nodes, answers the requests in flight, sends
 /// `GoAway` to its clients, and syncs all records. Each step has a time limit, so the node also stops if its
-/// peers are away. It returns when its last write has ended, and the data directory is unlocked.
+/// peers are away. This function returns when the node's last write has ended, and the data directory is
+/// unlocked.
 ///
-/// If this future is dropped, the node ends as if it was killed. Then, and after an error, writes may still be in
-/// progress. The directory stays locked until they have ended.
+/// If this future is dropped, the node ends as if it was killed. Then, and after an error, writes may still
+/// be in progress. The directory stays locked until they have ended.
 ///
 /// # Errors
 /// [`ServeError`], which says what to do.
@@ -118,7 +120,7 @@ pub async fn serve_on(
     .await
 }
 
-/// [`run`], compiled in this crate alone.
+/// Boxes the future of [`run`], so that it is compiled only in this crate.
 fn boxed(
     config: ServerConfig,
     redis: RedisSettings,
@@ -142,14 +144,15 @@ async fn run(
     let peer_connections: Peers = peers.map(|peer| Arc::new(PeerConnection::new(peer))).collect();
     let metrics = Arc::<Metrics>::default();
     let options = ClientOptions {
-        // Its own answer needs no other machine.
+        // Prefer this node's own replicas, whose answers need no other machine.
         prefer: ReadPreference::Node(config.id),
         ..ClientOptions::default()
     };
     let cluster = Cluster::new(config.nodes.clone(), options)
         .with_cluster_id(config.cluster)
         .with_join(config.join.clone());
-    // For the probes, forwarded requests and clients of Redis. What the node asks on its own account needs no role.
+    // This client serves the probes, forwarded requests and Redis clients. The node's own requests need no
+    // role, so they carry no access token.
     let cluster = cluster.with_credentials(credentials.clone()).for_client(None);
     cluster.known.merge(&layout);
     let saved = cluster.layout();
@@ -180,7 +183,8 @@ async fn run(
     let http_listeners = Listener::bind_all(&config.http).await?;
     let redis_listeners = Listener::bind_all(&config.redis).await?;
     let (snapshots, queues) = snapshots::channels();
-    // Commands of Redis go to all other nodes. Forwarded requests go to the one that some clients cannot reach.
+    // Reserve outgoing connections. Redis commands need them to all other nodes. Forwarded requests need them
+    // only to the one node that some clients cannot reach.
     let outgoing = config
         .redis
         .as_ref()
@@ -209,7 +213,8 @@ async fn run(
     for listener in http_listeners {
         tasks.spawn(http::run(listener, http_state.clone()));
     }
-    // Only then it connects: if it is started twice, the first process has the data, and must keep its connections.
+    // Connect to peers only once the data directory is open. If the node is started twice, the first process
+    // has the data, and must keep its connections.
     let Ok(dir) = opened.await else {
         let ended = workers.join_next().await.expect("there is one task");
         return ended.map_err(|_| ServeError::Panicked)?;
@@ -226,11 +231,14 @@ async fn run(
     tasks.spawn(Arc::clone(&upgrade).run(cluster.clone()));
     tasks.spawn(Arc::clone(&health.bootstrap).count_time());
     let connect = {
-        let (own, credentials, inbox) = ((config.cluster, config.id), credentials.clone(), inbox.clone());
+        let own = (config.cluster, config.id);
+        let credentials = credentials.clone();
+        let inbox = inbox.clone();
         let node = (Arc::clone(&upgrade), Arc::clone(&health), cluster.known.clone());
         let cluster = cluster.clone();
         move |peer: Arc<PeerConnection>| {
-            let (cluster, id) = (cluster.clone(), peer.peer);
+            let cluster = cluster.clone();
+            let id = peer.peer;
             katakv_node::dial::run(
                 peer,
                 move || cluster.addresses_of(id),
@@ -259,7 +267,7 @@ async fn run(
     let (is_removed, removed) = oneshot::channel();
     tasks.spawn(async move {
         followed.await;
-        // Nobody waits if the node stops anyway.
+        // The receiver is gone if the node is stopping anyway.
         let _ = is_removed.send(());
     });
     let stop = async {
@@ -291,7 +299,8 @@ async fn run(
                     .await
             });
         }
-        let (cluster, capacity) = (cluster.clone(), Arc::clone(&capacity));
+        let cluster = cluster.clone();
+        let capacity = Arc::clone(&capacity);
         let gateway = Gateway::new(
             cluster,
             nodes,
@@ -330,8 +339,8 @@ async fn run(
     wait_for_end(&inbox, &closing, workers, tasks, accepting, stop).await
 }
 
-/// Waits until a part of the node ends, or until `stop` resolves and the clients have their answers. Then it ends
-/// the other parts.
+/// Waits until a part of the node ends, or until `stop` resolves and the clients have their answers. Then
+/// ends the other parts.
 async fn wait_for_end(
     inbox: &Inbox,
     closing: &Closing,
@@ -343,7 +352,7 @@ async fn wait_for_end(
     let mut ended = tokio::select! {
         biased;
         ended = workers.join_next() => ended,
-        // Otherwise the node would run on without a peer or a listener.
+        // End the node if a task panics. Otherwise it could run on without a peer or a listener.
         () = worker::panicked(&mut tasks) => Some(Ok(Err(ServeError::Panicked))),
         () = worker::panicked(&mut accepting) => Some(Ok(Err(ServeError::Panicked))),
         () = stop => {
@@ -354,7 +363,7 @@ async fn wait_for_end(
     accepting.shutdown().await;
     tasks.shutdown().await;
     inbox.stop();
-    // What has ended first says why.
+    // Wait for the workers, and report the result of whatever has ended first.
     while let Some(later) = workers.join_next().await {
         ended.get_or_insert(later);
     }
@@ -363,7 +372,8 @@ async fn wait_for_end(
         .map_err(|_| ServeError::Panicked)?
 }
 
-/// Stops in good order: first other nodes take over, then the clients close their connections.
+/// Stops gracefully: first other nodes take over the leadership, and then the clients close their
+/// connections.
 async fn drain(inbox: &Inbox, closing: &Closing, accepting: &mut JoinSet<()>) {
     let (done, transferred) = oneshot::channel();
     inbox.transfer_leadership(done);

@@ -14,12 +14,13 @@ use std::path::Path;
 /// How often the copy of a partition may break off after it has begun.
 const BREAKS_MAX: u32 = 50;
 
-/// Writes a snapshot of every partition into `dir`, which must be empty or not exist. Each has every write that was
-/// acknowledged before. It takes the leader's snapshot if that is possible, otherwise one of another replica. A partition
-/// is marked as doubtful if its node may hold outdated values.
+/// Writes a snapshot of every partition into `dir`, which must be empty or not exist. Each snapshot has every
+/// write that was acknowledged before the call. The snapshot comes from the leader if possible, and otherwise
+/// from another replica. A partition is marked as doubtful if its node may hold outdated values.
 ///
 /// # Errors
-/// `Io`, `NotEmpty`, `Unavailable` or `Suspect`. Then nothing of the backup is left in `dir`, nor if the future is dropped.
+/// `Io`, `NotEmpty`, `Unavailable` or `Suspect`. After an error, or if the future is dropped, nothing of the
+/// backup is left in `dir`.
 pub async fn create(cluster: &Cluster, dir: &Path) -> Result<(Manifest, Marks), BackupError> {
     let unfinished = Unfinished::claim(dir)?;
     let (manifest, marks) = write(cluster, dir).await?;
@@ -27,24 +28,25 @@ pub async fn create(cluster: &Cluster, dir: &Path) -> Result<(Manifest, Marks), 
     Ok((manifest, marks))
 }
 
-/// The directory of a backup that is not whole yet. If this is dropped, the files of the backup are removed, so that the next
-/// one finds the directory empty.
+/// A guard for the directory of an unfinished backup. Dropping it removes the backup's files, so that the
+/// next backup finds the directory empty.
 pub(super) struct Unfinished<'a>(&'a Path);
 
 impl<'a> Unfinished<'a> {
-    /// Makes sure that `dir` is empty, and that no other backup goes there.
+    /// Checks that `dir` is empty, and claims it so that no other backup writes there.
     pub(super) fn claim(dir: &'a Path) -> Result<Unfinished<'a>, BackupError> {
         directory::create(dir).map_err(BackupError::io("create", dir))?;
         if !directory::is_empty(dir).map_err(BackupError::io("list", dir))? {
             return Err(BackupError::NotEmpty { dir: dir.to_owned() });
         }
-        // Now another backup finds the directory in use. Otherwise the one that fails would remove the files of both.
+        // This file makes a concurrent backup find the directory in use. Without it, a backup that fails
+        // would remove the files of both.
         let [.., unfinished] = manifest::paths(dir);
         fs::File::create_new(&unfinished).map_err(BackupError::io("create", &unfinished))?;
         Ok(Unfinished(dir))
     }
 
-    /// Stores the manifest, which makes the backup whole.
+    /// Stores the manifest, which completes the backup, and releases the claim on the directory.
     pub(super) fn finish(self, manifest: &Manifest, marks: &Marks) -> Result<(), BackupError> {
         manifest.store(self.0, marks)?;
         let [.., claim] = manifest::paths(self.0);
@@ -57,9 +59,10 @@ impl<'a> Unfinished<'a> {
 impl Drop for Unfinished<'_> {
     fn drop(&mut self) {
         let states = Partition::all().map(|partition| files::path(self.0, partition));
-        // The manifest first: without it, nobody takes the rest for a backup.
+        // Remove the manifest first: without it, nobody takes the other files for a backup.
         for file in manifest::paths(self.0).into_iter().chain(states) {
-            // Most of them may not exist. If one cannot be removed, the next backup says that the directory is not empty.
+            // Ignore errors, because most of the files may not exist. If one cannot be removed, the next
+            // backup reports that the directory is not empty.
             let _ = fs::remove_file(file);
         }
     }
@@ -68,7 +71,8 @@ impl Drop for Unfinished<'_> {
 async fn write(cluster: &Cluster, dir: &Path) -> Result<(Manifest, Marks), BackupError> {
     let unavailable = |partition| move |source| BackupError::Unavailable { partition, source };
     let id = cluster.identify().await.map_err(unavailable(Partition(0)))?;
-    let (mut partitions, mut marks) = (Vec::new(), Marks::default());
+    let mut partitions = Vec::new();
+    let mut marks = Marks::default();
     for partition in Partition::all() {
         let (copied, is_doubtful) = match copy_partition(cluster, dir, partition).await {
             Err(BackupError::Unavailable { .. }) if are_all_suspect(cluster, partition).await => {
@@ -93,7 +97,8 @@ async fn are_all_suspect(cluster: &Cluster, partition: Partition) -> bool {
     true
 }
 
-/// Returns the copy, and whether its node may hold outdated values.
+/// Copies `partition` from one of its replicas. Returns the manifest of the copy, and whether that replica's
+/// node may hold outdated values.
 async fn copy_partition(
     cluster: &Cluster,
     dir: &Path,
@@ -103,16 +108,17 @@ async fn copy_partition(
         .await
         .map_err(|source| BackupError::Unavailable { partition, source })?;
     let mut attempts = Attempts::default();
-    let (mut backoff, mut breaks) = (Backoff::new(cluster.timeout()), 0);
+    let mut backoff = Backoff::new(cluster.timeout());
+    let mut breaks = 0;
     let mut doubtful = BTreeSet::new();
-    // Each node is asked at least once. The time begins again after a copy that has broken off.
+    // Each node is asked at least once. The timeout restarts after a copy that has broken off.
     loop {
         let mut has_begun = false;
         for node in nodes {
             match copy(cluster, dir, (partition, applied), node, &mut has_begun).await? {
-                // The question comes after the copy, during which the node may have found out.
+                // Ask after the copy, because the node may have found damage while it was sending.
                 Ok(manifest) => match cluster.may_hold_old_values(node).await {
-                    // The others get their turn first.
+                    // Accept a doubtful copy only in the next round, after the other nodes have been tried.
                     Some(true) if doubtful.insert(node) => {}
                     Some(is_doubtful) => return Ok((manifest, is_doubtful)),
                     None => {
@@ -135,9 +141,10 @@ async fn copy_partition(
     Err(BackupError::Unavailable { partition, source })
 }
 
-/// The index up to which the leader has applied the log, confirmed by a majority, and the nodes of the
-/// partition, the leader first. Every write that was acknowledged before is there, and has to be in the
-/// backup. What some nodes say about themselves is not enough: others may know more.
+/// Returns the index up to which the leader has applied the log, and the partition's nodes with the leader
+/// first. The log up to that index has every write that was acknowledged before, and must be in the backup.
+/// The index comes from a linearizable read, which a majority confirms. The status of some nodes would not
+/// do, because other nodes may know more.
 async fn find_replicas(
     cluster: &Cluster,
     partition: Partition,
@@ -164,7 +171,8 @@ async fn copy(
     has_begun: &mut bool,
 ) -> Result<Result<PartitionManifest, AttemptError>, BackupError> {
     let mut writer: Option<Writer> = None;
-    let (mut snapshot, mut after) = (None, None);
+    let mut snapshot = None;
+    let mut after = None;
     loop {
         let request = ClientRequest::SnapshotPage {
             partition,
@@ -178,7 +186,7 @@ async fn copy(
                 items,
                 is_last,
             }) => (snapshot, epoch_history, items, is_last),
-            // No other node would answer in another way.
+            // Give up, because every other node would deny the permission too.
             Ok(ClientReply::Failed(source @ Error::PermissionDenied { .. })) => {
                 return Err(BackupError::Unavailable { partition, source });
             }
@@ -197,7 +205,7 @@ async fn copy(
             && epoch_history.last().index < applied
         {
             let applied = epoch_history.last();
-            // Asks for the page after every key. That is the last one, so the node closes the snapshot.
+            // Ask for the page after all keys. That is the last one, so the node closes the snapshot.
             let after = Some(Bytes::from(&[u8::MAX][..]));
             let close = ClientRequest::SnapshotPage {
                 partition,

@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 /// The largest block: no node sends a larger page.
 const BLOCK_BYTES_MAX: u32 = codec::VALUE_BYTES_MAX as u32;
 
-/// The first block.
+/// The first block of a partition's file.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Header {
     partition: Partition,
@@ -30,7 +30,7 @@ pub(super) fn path(dir: &Path, partition: Partition) -> PathBuf {
 pub(super) struct Writer {
     path: PathBuf,
     file: BufWriter<File>,
-    /// Of the pages so far.
+    /// The counts and the checksum of the pages written so far.
     manifest: PartitionManifest,
 }
 
@@ -42,7 +42,7 @@ impl Writer {
     ) -> Result<Writer, BackupError> {
         let path = path(dir, partition);
         let mut options = File::options();
-        // The directory may be one that other users can look into.
+        // Only the owner may read the file, because other users may have access to the directory.
         let options = options.write(true).create(true).truncate(true).mode(0o600);
         let file = options.open(&path).map_err(BackupError::io("create", &path))?;
         let mut writer = Writer {
@@ -105,8 +105,8 @@ impl Reader {
     }
 }
 
-/// Reads a file, calls `take` with the items of each page, and returns the epoch history. Only when this
-/// returns is it known that the file matches `expected`.
+/// Reads a file, calls `take` with the items of each page, and returns the epoch history. The file is checked
+/// against `expected` only at the end, so `take` sees unverified items.
 pub(super) fn read(
     dir: &Path,
     expected: &PartitionManifest,

@@ -1,5 +1,5 @@
-//! Which data directories are of one history. Two bootstraps under one cluster id have unrelated logs, and
-//! the log that would win an election may be that of the empty one. So `recover` takes no mixture.
+//! Checks that data directories share one history. Two bootstraps under one cluster id have unrelated logs,
+//! and the log that would win an election may belong to the empty cluster. So `recover` refuses a mixture.
 
 use super::RecoverError;
 use katakv_node::driver::{OpenError, StoppedNode, survey};
@@ -7,16 +7,17 @@ use katakv_policy::bootstrap::{Logs, Origin};
 use katakv_policy::data_dir::{Condition, Flaw, Part};
 use std::path::Path;
 
-/// A directory that has entries.
+/// A data directory whose logs have entries.
 struct Directory {
-    /// `None` if its file `founding` is lost.
+    /// The origin of the directory's history. `None` if its file `founding` is lost.
     origin: Option<Origin>,
-    /// For the operator, who has to choose.
+    /// A description for the operator, who has to choose among the histories.
     description: String,
 }
 
 impl Directory {
-    /// `None` if the node has no entry, and so adds nothing to a backup.
+    /// Describes the directory `data`. Returns `None` if the node has no entry, and so adds nothing to a
+    /// backup.
     fn of(node: &StoppedNode, data: &Path) -> Result<Option<Directory>, OpenError> {
         let ends = node.last_entries();
         let Some(epoch) = ends.iter().map(|last| last.epoch).max() else {

@@ -17,13 +17,13 @@ use std::{fs, io};
 
 const TITLE: &str = "katakv backup ";
 
-/// The format that this program writes. It follows the title.
+/// The version of the format that this program writes. It follows the title on the manifest's first line.
 pub(super) const FORMAT: u32 = 2;
 
 /// What a backup holds.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Manifest {
-    /// The cluster that it was made of.
+    /// The cluster that was backed up.
     pub cluster: ClusterId,
     /// Every partition, in order.
     pub partitions: Vec<PartitionManifest>,
@@ -34,22 +34,22 @@ pub struct Manifest {
 pub struct PartitionManifest {
     /// The partition.
     pub partition: Partition,
-    /// The last entry whose changes it has.
+    /// The last entry whose changes the backup includes.
     pub last: EntryId,
-    /// How many items it has.
+    /// The number of items.
     pub items: u64,
-    /// How many bytes they have.
+    /// The total size of the items, in bytes.
     pub bytes: u64,
-    /// Their checksum.
+    /// The checksum of the items.
     pub items_crc: u32,
 }
 
-/// What makes a backup partial.
+/// The partitions that make a backup partial.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Marks {
-    /// The partitions that it lacks. The manifest lists them as empty.
+    /// The partitions that the backup lacks. The manifest lists them as empty.
     pub missing: Vec<Partition>,
-    /// The partitions that may have outdated values, or lack any write.
+    /// The partitions that may have outdated values, or may lack writes of any level.
     pub doubtful: Vec<Partition>,
 }
 
@@ -78,7 +78,7 @@ impl Marks {
 }
 
 impl PartitionManifest {
-    /// Of a partition without items.
+    /// Creates the manifest of a partition that has no items yet.
     pub(super) fn new(partition: Partition, last: EntryId) -> PartitionManifest {
         PartitionManifest {
             partition,
@@ -89,7 +89,7 @@ impl PartitionManifest {
         }
     }
 
-    /// Counts an item. The result does not depend on the size of the pages.
+    /// Adds an item to the counts and the checksum. The result does not depend on the size of the pages.
     pub(super) fn add(&mut self, (key, row): (&[u8], &[u8])) {
         for part in [key, row] {
             self.items_crc = crc32c::crc32c_append(self.items_crc, &(part.len() as u64).to_le_bytes());
@@ -100,7 +100,8 @@ impl PartitionManifest {
     }
 }
 
-/// Where the manifest is: that of a complete backup, that of a partial one, and the file that claims the directory until then.
+/// Returns three paths: the manifest of a complete backup, the manifest of a partial one, and the file that
+/// claims the directory until the manifest is stored.
 pub(super) fn paths(dir: &Path) -> [PathBuf; 3] {
     ["manifest", "manifest.partial", "manifest.unfinished"].map(|name| dir.join(name))
 }
@@ -108,7 +109,7 @@ pub(super) fn paths(dir: &Path) -> [PathBuf; 3] {
 /// The content of a manifest's file.
 pub(super) struct Stored {
     pub manifest: Manifest,
-    /// 1, or [`FORMAT`].
+    /// The version of the file's format: 1, or [`FORMAT`].
     pub format: u32,
     pub marks: Marks,
 }
@@ -127,8 +128,8 @@ impl Manifest {
         text
     }
 
-    /// The checksum of what a directory begins with that is restored from this backup, under a placement with the checksum
-    /// `placement`. It differs from that of an empty directory.
+    /// Returns a checksum of the initial state of a directory that is restored from this backup. `placement`
+    /// is the checksum of the placement. The result always differs from the checksum of an empty directory.
     pub(super) fn basis(&self, placement: u32) -> u32 {
         let basis = crc32c::crc32c_append(placement, self.body().as_bytes());
         basis.wrapping_add((basis == placement).into())
@@ -162,7 +163,7 @@ impl Manifest {
         }
     }
 
-    /// The same, also of a partial backup, with its marks.
+    /// As [`Manifest::load`], but also accepts a partial backup, and returns its marks.
     pub fn load_partial(dir: &Path) -> Result<(Manifest, Marks), BackupError> {
         Stored::load(dir).map(|stored| (stored.manifest, stored.marks))
     }
@@ -226,7 +227,8 @@ fn parse_partition(line: &str, format: u32) -> Option<PartitionManifest> {
     let words: Vec<&str> = line.split(' ').collect();
     #[rustfmt::skip]
     let [partition, epoch, index, items, bytes, crc] = match (format, &words[..]) {
-        // It also has a checksum of the file. Those of the blocks cover the same bytes.
+        // Format 1 also has a checksum of the file. Ignore it, because the checksums of the blocks cover the
+        // same bytes.
         (1, &["partition", p, "last", e, i, "items", n, "bytes", b, "file", _, "state", crc])
         | (FORMAT, &["partition", p, "epoch", e, "index", i, "items", n, "bytes", b, "crc", crc]) => [p, e, i, n, b, crc],
         _ => return None,

@@ -13,8 +13,9 @@
 //! own in its last line. The manifest is written last and renamed when it is complete. So an interrupted
 //! backup has none.
 //!
-//! `create.rs` makes a backup of a cluster, and `recover.rs` of stopped nodes, which `histories.rs` compares. `restore.rs` verifies and restores it. `files.rs` and `manifest.rs` have the
-//! formats. `repartition.rs` converts data from before 0.1.0, whose keys were in other partitions.
+//! `create.rs` makes a backup of a running cluster, and `recover.rs` of stopped nodes, which `histories.rs`
+//! compares. `restore.rs` verifies and restores it. `files.rs` and `manifest.rs` have the formats.
+//! `repartition.rs` converts data from before 0.1.0, whose keys were in other partitions.
 
 mod create;
 mod error;

@@ -1,8 +1,10 @@
-//! Makes a backup of today from data that an older rule has divided among the partitions.
+//! Makes a backup in the current format from data whose keys were divided among the partitions by an older
+//! rule.
 //!
-//! The keys of one partition of today come from all former ones, so no former log leads to them. Each partition
-//! begins a new history instead: one entry, of an epoch after all former ones. The keys keep their versions, which
-//! are older than that entry. So a version that a client has kept still means what it meant, and is never given again.
+//! The keys of each current partition come from all former partitions, so no former log leads to them. Each
+//! partition begins a new history instead: one entry, of an epoch after all former ones. The keys keep their
+//! versions, which are older than that entry. So a version that a client has kept still means what it meant,
+//! and is never given again.
 
 use super::files::{Reader, Writer};
 use super::{BackupError, Manifest, Marks};
@@ -17,15 +19,15 @@ use std::path::Path;
 /// The size at which a page is written.
 const PAGE_BYTES: usize = 256 << 10;
 
-/// The key and the row of an item.
+/// The key and the row of an item, or the error from reading it.
 type Item = Result<(Bytes, Bytes), BackupError>;
 
-/// Writes a backup of `cluster` into `dir`, which must not exist. Each of `partitions` has the items of a former
-/// partition, in order, with rows of today. `newest` is the latest epoch of any of them. The records of clients are
-/// left out: they belong to the former partitions.
+/// Writes a backup of `cluster` into `dir`, which must not exist. Each of `partitions` has the items of a
+/// former partition, in order, with rows in the current format. `newest` is the latest epoch of any of them.
+/// The records of clients are left out: they belong to the former partitions.
 ///
 /// # Errors
-/// The first one of an item, or `Io`.
+/// The first error among the items, or `Io`.
 pub fn repartition<'a>(
     cluster: ClusterId,
     newest: Epoch,
@@ -39,7 +41,7 @@ pub fn repartition<'a>(
     let mut files = Partition::all()
         .map(create)
         .collect::<Result<Vec<_>, BackupError>>()?;
-    // The row is a part of the order, because every former partition has a clock under the same key.
+    // Sort by key and then by row, because every former partition has a clock under the same key.
     let mut sorted: Box<dyn Iterator<Item = _>> = Box::new(iter::empty());
     for items in partitions {
         sorted = Box::new(merge(sorted, items.map(|item| Ok::<_, BackupError>((item?, ())))));
@@ -70,7 +72,7 @@ pub fn repartition<'a>(
     Ok(manifest)
 }
 
-/// The same for a backup of format 1, which has been verified.
+/// As [`repartition`], for a backup of format 1 that has been verified.
 pub(super) fn format_1(backup: &Path, manifest: &Manifest, dir: &Path) -> Result<Manifest, BackupError> {
     let items_of = |partition| {
         let (mut file, _) = Reader::open(backup, partition)?;

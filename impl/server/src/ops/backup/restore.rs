@@ -35,25 +35,26 @@ pub fn verify_against(backup: &Path, manifest: Manifest) -> Result<Manifest, Bac
 /// The restored nodes bootstrap their cluster as new nodes do. A directory that is restored after that begins
 /// as a learner.
 ///
-/// A backup from before 0.1.0 is converted first, which needs as much space again in `data`. The result is the
-/// manifest of the converted one.
+/// A backup from before 0.1.0 is converted first, which needs as much space again in `data`. The result is
+/// the manifest of the converted one.
 ///
 /// # Errors
-/// [`BackupError`]. Then `data` is as it was. If the process is killed, no node serves from `data`, and this may be called again.
+/// [`BackupError`]. After an error, `data` is as it was. If the process is killed, no node serves from
+/// `data`, and the call may be repeated.
 pub fn restore(backup: &Path, data: &Path, config: DriverConfig) -> Result<Manifest, BackupError> {
     Manifest::load(backup)?;
     restore_with(backup, data, config, true)
 }
 
-/// As [`restore`], also from a partial backup. Without `waits_for_all`, a quorum of the nodes may bootstrap
-/// the cluster.
+/// As [`restore`], but also accepts a partial backup. Without `waits_for_all`, a quorum of the nodes may
+/// bootstrap the cluster.
 pub fn restore_with(
     backup: &Path,
     data: &Path,
     config: DriverConfig,
     waits_for_all: bool,
 ) -> Result<Manifest, BackupError> {
-    // Checks the whole backup before it writes anything.
+    // Check the whole backup before writing anything.
     let Stored { manifest, format, .. } = Stored::load(backup)?;
     let manifest = verify_against(backup, manifest)?;
     if !data_dir::is_unused(data)? {
@@ -78,7 +79,7 @@ pub fn restore_with(
         remove()?;
         let restored = repartition::format_1(backup, &manifest, &converted)
             .and_then(|_| fill(&converted, verify(&converted)?));
-        // If it stays, it only takes space.
+        // Ignore an error: a leftover converted backup only takes space.
         let _ = remove();
         restored
     })
@@ -89,9 +90,11 @@ pub fn restore_with(
 fn write(backup: &Path, manifest: &Manifest, dir: &Path, config: DriverConfig) -> Result<(), BackupError> {
     let (stores, _partitions) = Stores::open(&dir.join("store"), config.identity())?;
     let staging = stores.staging();
-    let (mut records, jump) = (Vec::new(), katakv_platform::rng().random_range(RESTORE_JUMP));
+    let mut records = Vec::new();
+    let jump = katakv_platform::rng().random_range(RESTORE_JUMP);
     for expected in held(manifest, config) {
-        let (partition, name) = (expected.partition, staging.begin());
+        let partition = expected.partition;
+        let name = staging.begin();
         let epoch_history = files::read(backup, expected, |items| Ok(staging.put(partition, name, items)?))?;
         let hard = HardState {
             epoch: Epoch(expected.last.epoch.0.saturating_add(jump)),

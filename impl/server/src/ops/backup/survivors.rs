@@ -20,9 +20,10 @@ use std::sync::Arc;
 pub(super) struct Survivors {
     partitions: BTreeMap<Partition, Replicas>,
     layouts: Vec<Layout>,
-    /// The error of the first directory that was left out whole.
+    /// The error of the first directory that was left out entirely.
     pub(super) unreadable: Option<OpenError>,
-    /// Whether there is such a directory. Its error is handed out only once.
+    /// Whether a directory was left out entirely. `unreadable` cannot tell, because its error is taken when
+    /// it is reported.
     has_left_out: bool,
 }
 
@@ -38,7 +39,7 @@ struct Replicas {
 struct Candidate {
     survivor: Survivor,
     log: Recovery<ReplicaLog>,
-    /// The place of the node's own store in [`Replicas::stores`], or its damage.
+    /// The index of the node's own store in [`Replicas::stores`], or the error if that store is damaged.
     store: Result<usize, StoreError>,
 }
 
@@ -72,7 +73,7 @@ impl Survivors {
         data: &Path,
         copy: &Path,
     ) -> Result<(), OpenError> {
-        // A damaged file is no reason to leave the data behind.
+        // Ignore a damaged layout file: it is no reason to leave the data behind.
         self.layouts
             .extend(layout_file::read(data).ok().flatten().map(|saved| saved.layout));
         let mut copied = Stores::copy_intact(&data.join("store"), copy, stopped.identity())?;
@@ -101,7 +102,7 @@ impl Survivors {
         for (partition, log, store) in stopped.take_replicas(partitions) {
             let (hard, entries) = log.state();
             let mut survivor = Survivor::of(stopped.owner().1, hard, entries);
-            // A log that has lost its end is as good as an earlier copy.
+            // A log that has lost its end counts as an earlier copy that was set aside.
             survivor.is_set_aside = may_be_set_aside(data) || is_short;
             let replicas = self.partitions.entry(partition).or_default();
             let trust = copied.remove(&partition).expect("each partition has a result");
@@ -118,17 +119,19 @@ impl Survivors {
         Ok(())
     }
 
-    /// Chooses the best log of `partition` that can continue a readable store. `None` if no disk has an entry of it.
+    /// Chooses the best log of `partition` that can continue a readable store. `None` if no disk has an entry
+    /// of it.
     ///
     /// # Errors
-    /// Only a damaged directory has the partition, or may have it.
+    /// Fails if only a damaged directory has the partition, or may have it.
     pub(super) fn choose(&mut self, partition: Partition) -> Result<Option<Choice>, OpenError> {
         let mut replicas = self.partitions.remove(&partition).unwrap_or_default();
         let heard = |layout: &Layout| (layout.changed_at(partition), layout.members(partition));
         for candidate in &mut replicas.logs {
             candidate.survivor.heard = self.layouts.iter().map(heard).max();
         }
-        let (mut best, mut damage) = (None, None);
+        let mut best = None;
+        let mut damage = None;
         let mut chosen: Option<Pair> = None;
         let mut matching = None;
         while let Some(kept) = salvage(&Vec::from_iter(replicas.logs.iter().map(|log| log.survivor))) {
@@ -194,7 +197,7 @@ struct Pair {
     kept: Salvage,
     last: EntryId,
     log: Recovery<ReplicaLog>,
-    /// The place of the store in [`Replicas::stores`].
+    /// The index of the store in [`Replicas::stores`].
     place: usize,
     trust: Trust,
 }
@@ -210,8 +213,9 @@ impl Pair {
 }
 
 impl Replicas {
-    /// The place of the most trusted store that `log` can continue; its `own` among equals. Another node's store must
-    /// not need a snapshot of that log, because the name of a snapshot is valid only on its own node.
+    /// Returns the index and the trust of the most trusted store that `log` can continue. Among equals, the
+    /// log's `own` store wins. Another node's store must not need a snapshot of that log, because the name of
+    /// a snapshot is valid only on its own node.
     fn store_for(&self, log: &Recovery<ReplicaLog>, own: Option<usize>) -> Option<(usize, Trust)> {
         let compacted = log.state().1.compacted().index;
         let fits =

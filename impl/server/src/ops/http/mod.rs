@@ -44,11 +44,11 @@ use survey::LatestSurvey;
 use tokio::sync::{Mutex, Semaphore};
 use tokio::time::{Instant, sleep, timeout};
 
-/// The format of the text for Prometheus.
+/// The content type of `/metrics`, which Prometheus reads.
 const OPENMETRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
-/// The status page. It asks for `/status` again and again.
+/// The status page, which polls `/status`.
 const PAGE: &str = include_str!("page.html");
-/// The page needs nothing but this server.
+/// The content security policy of the status page, which needs nothing but this server.
 const PAGE_POLICY: &str =
     "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; connect-src 'self'";
 
@@ -66,25 +66,27 @@ const STOP_WAIT_SECONDS_MAX: u64 = 3600;
 /// How often a waiting `/stopz` request checks again whether the node may stop.
 const STOP_CHECKED_EVERY: Duration = Duration::from_millis(500);
 
-/// What the handlers need.
+/// The state that the HTTP handlers share.
 #[derive(Clone)]
 pub(crate) struct HttpState {
     /// The node, unless this is a router.
     node: Option<(NodeId, NodeProbe)>,
     cluster: Cluster,
     bounds: BoundCounters,
-    /// With them, it is HTTPS.
+    /// If there are credentials, the port serves HTTPS.
     credentials: Option<Credentials>,
     /// The configured names of this process, in lower case.
     hosts: Arc<[String]>,
     survey: Arc<LatestSurvey>,
     /// The warning about a sick or silent peer that `why_needed` last found harmless, and when it did.
     refuted: Arc<Mutex<Option<(String, Instant)>>>,
-    /// Each permit protects one `/stopz` request from losing its connection. The other places stay free for probes.
+    /// Each permit protects one `/stopz` request from losing its connection. The other connection slots stay
+    /// free for probes.
     protected: Arc<Semaphore>,
 }
 
-/// Serves for ever. A new connection takes the place of the oldest unprotected one, so a probe always finds a place.
+/// Serves HTTP on `listener`, and never returns. If all connection slots are taken, a new connection evicts
+/// the oldest unprotected one, so a probe always gets a slot.
 pub(crate) async fn run(listener: Listener, http_state: HttpState) {
     let max = (bounds::HTTP_CONNECTIONS_MAX, bounds::HTTP_CONNECTIONS_MAX);
     let counters = http_state.bounds.clone();
@@ -104,7 +106,8 @@ async fn serve(
     let accepted = tokio::select! {
         biased;
         accepted = timeout(bounds::HTTP_TIMEOUT, accepted) => accepted,
-        // Another one has its place. If it stayed, silent connections would use up the files of the process.
+        // A newer connection has taken this one's slot. Close it, or silent connections would use up the
+        // process's file descriptors.
         closed = connection.closing() => return Err(closed),
     };
     let Ok(Ok(((reader, writer), _))) = accepted else {
@@ -142,7 +145,7 @@ async fn serve(
         .serve_connection(TokioIo::new(tokio::io::join(reader, writer)), answer);
     tokio::select! {
         biased;
-        // An error is the problem of the tool, which has its own log.
+        // Ignore an error: it concerns the HTTP client, which has its own log.
         _ = served => Ok(()),
         () = timed_out => Ok(()),
         closed = connection.closing() => Err(closed),
@@ -168,7 +171,8 @@ impl HttpState {
         }
     }
 
-    /// Also answers to the hosts of its `own` addresses, and to those that the `security` settings name.
+    /// Sets the host names that this server answers to, besides those of the nodes: the hosts of its `own`
+    /// addresses, and those that the `security` settings name.
     pub(crate) fn known_as<'a>(
         self,
         own: impl IntoIterator<Item = &'a Address>,
@@ -182,13 +186,14 @@ impl HttpState {
 
     /// Whether a request with these headers may come from a stranger's web page.
     fn is_foreign(&self, headers: &HeaderMap) -> bool {
-        // A header that is no text names no known site.
+        // A header that is not valid text is replaced by a name that matches no known site.
         let header = |name| {
             headers
                 .get(name)
                 .map(|value| value.to_str().unwrap_or("not.text"))
         };
-        let (host, origin) = (header(HOST), header(ORIGIN));
+        let host = header(HOST);
+        let origin = header(ORIGIN);
         let is_of_node = |name: &str, node| {
             let addresses = self.cluster.addresses_of(node);
             addresses
@@ -197,7 +202,8 @@ impl HttpState {
                 .any(|own| own.eq_ignore_ascii_case(name))
         };
         Headers { host, origin }.are_foreign(|name| {
-            // A browser has checked the name against the certificate, and a probe may use any.
+            // With HTTPS and no `Origin`, accept any name: a browser has checked it against the certificate,
+            // and a probe may use any.
             (self.credentials.is_some() && origin.is_none())
                 || self.hosts.iter().any(|own| own == name)
                 || self
@@ -245,7 +251,7 @@ impl HttpState {
         }
     }
 
-    /// The state of the whole cluster, and of this process.
+    /// Answers `/status` with the state of the whole cluster and of this process, as JSON.
     async fn status(&self) -> Response<Full<Bytes>> {
         let survey = self.survey.get(&self.cluster, SURVEY_AGE_MAX).await;
         let layout = self.cluster.layout();
@@ -333,7 +339,7 @@ fn stop_wait(uri: &Uri) -> Option<Duration> {
     (seconds <= STOP_WAIT_SECONDS_MAX).then(|| Duration::from_secs(seconds))
 }
 
-/// The answer to a probe.
+/// Builds the response to a probe: 200 with the text `yes`, or 503 with the reason `why_not`.
 fn verdict(why_not: Option<String>, yes: impl Into<String>) -> Response<Full<Bytes>> {
     match why_not {
         None => text(StatusCode::OK, yes),

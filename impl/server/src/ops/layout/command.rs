@@ -1,4 +1,4 @@
-//! What an operator asks for, and is told.
+//! The commands that change the layout, with their options and their errors.
 
 use katakv_core::{NodeId, Partition};
 use katakv_wire::Address;
@@ -35,15 +35,15 @@ pub enum Command {
 pub struct Options<'a> {
     /// Whether the command only prints its plan.
     pub dry_run: bool,
-    /// 0 is no limit.
+    /// The rate limit of a move, in MiB per second. 0 means no limit.
     pub rate_mib: u32,
-    /// Gets each line of the result.
+    /// Called with each line of the result.
     pub result: &'a (dyn Fn(String) + Sync),
-    /// Gets progress and advice.
+    /// Called with each line of progress or advice.
     pub note: &'a (dyn Fn(String) + Sync),
 }
 
-/// Why a command has not come to its end. It may be run again.
+/// Why a command has not finished. The command may be run again.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "each variant is an exit code of the commands")]
 pub enum Failure {

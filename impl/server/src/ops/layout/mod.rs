@@ -13,12 +13,13 @@ use katakv_platform::tcp::BoxFuture;
 use katakv_wire::placement::{Plan, PlannedMove};
 use work::Work;
 
-/// Runs `command` to its end. If this is dropped, the same command goes on where it has stopped.
+/// Runs `command` to its end. If the future is dropped, running the same command again continues where it has
+/// stopped.
 pub async fn run(client: Client, command: Command, options: Options<'_>) -> Result<(), Failure> {
     boxed(client, command, options).await
 }
 
-/// [`carry_out`], compiled in this crate alone.
+/// Boxes the future of [`carry_out`], so that it is compiled only in this crate.
 fn boxed(client: Client, command: Command, options: Options<'_>) -> BoxFuture<'_, Result<(), Failure>> {
     Box::pin(carry_out(client, command, options))
 }
@@ -58,7 +59,7 @@ async fn carry_out(client: Client, command: Command, options: Options<'_>) -> Re
                         "{node} is removed already. Use `katakv node add`"
                     )));
                 }
-                // Before anything is added.
+                // Check this before the new node is added.
                 _ => work.seen.check_majorities(node)?,
             }
             let heir = work.add(by, redis).await?;

@@ -8,7 +8,7 @@ use katakv_wire::placement::{Layout, Plan, PlannedMove};
 use katakv_wire::wire::{ClusterStatus, ClusterVersions, HealthReport, Status};
 
 pub(super) struct Seen {
-    /// After the steps so far. In a dry run it has the node that would be added.
+    /// The layout after the steps so far. In a dry run, it includes the node that would be added.
     pub(super) layout: Layout,
     pub(super) status: ClusterStatus,
     pub(super) health_reports: Vec<HealthReport>,
@@ -41,7 +41,8 @@ impl Seen {
         self.status.nodes.get(usize::from(node.0))?.as_ref()
     }
 
-    /// Why `partition` could not decide to move, by what its nodes have said.
+    /// Returns an explanation if `partition` has no majority that could commit a move, according to its
+    /// nodes' status.
     fn why_no_majority(&self, partition: Partition) -> Option<String> {
         let members = self.layout.members(partition).with_move(None);
         let counts = |node: NodeId| {
@@ -58,14 +59,15 @@ impl Seen {
         })
     }
 
-    /// Refuses unless each partition of `node` can decide to move.
+    /// Fails unless each partition of `node` has a majority that can commit a move.
     pub(super) fn check_majorities(&self, node: NodeId) -> Result<(), Failure> {
         let mut held = Partition::all().filter(|partition| self.layout.holds(node, *partition));
         let why = held.find_map(|partition| self.why_no_majority(partition));
         why.map_or(Ok(()), |why| Err(Refused(why)))
     }
 
-    /// Why the replicas that a move leaves could not commit together. A node that has yet to start has no links.
+    /// Returns an explanation if the replicas that remain after the move could not commit together. Returns
+    /// `None` if the node `to` has no status, because a node that has not started has no links to check.
     pub(super) fn why_needed(&self, PlannedMove { partition, from, to }: PlannedMove) -> Option<String> {
         self.status_of(to)?;
         let is_joint = true;
@@ -80,7 +82,7 @@ impl Seen {
         ))
     }
 
-    /// Why a move cannot be made now.
+    /// Returns the reason why the move cannot be made now, if there is one.
     pub(super) fn why_not(&self, PlannedMove { partition, to, .. }: PlannedMove) -> Option<String> {
         let is_silent = self.status_of(to).is_none() && self.awaited != Some(to);
         let silent = || {
@@ -99,7 +101,8 @@ impl Seen {
         why.map_or(Ok(()), |why| Err(Refused(why)))
     }
 
-    /// The moves after which `node` holds nothing, if they can be made. They avoid nodes that are sick or silent.
+    /// Plans the moves after which `node` holds nothing, and fails if they cannot be made. The plan avoids
+    /// nodes that are sick or silent.
     pub(super) fn plan_to_empty(&self, node: NodeId, heir: Option<NodeId>) -> Result<Plan, Failure> {
         let unfit = self
             .layout
@@ -107,7 +110,8 @@ impl Seen {
             .filter(|other| self.status_of(*other).is_none() || self.health_fault_of(*other).is_some());
         let mut without = self.layout.clone();
         without.imagine().remarks.marks.nodes.extend(unfit);
-        // The second plan shows which of them is needed.
+        // If no plan avoids the unfit nodes, plan with them, so that the check can name the one that is
+        // needed.
         let plan = Plan::to_empty(&without, node, heir).or_else(|_| Plan::to_empty(&self.layout, node, heir));
         let plan = plan.map_err(Refused)?;
         self.check(&plan).map(|()| plan)

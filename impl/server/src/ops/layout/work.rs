@@ -1,4 +1,5 @@
-//! Carries out a plan step by step, or only prints it. All that says how far it has come is in the cluster.
+//! Carries out a plan step by step, or only prints it. All state about the plan's progress is kept in the
+//! cluster.
 
 use super::command::Failure::{self, Refused};
 use super::command::Options;
@@ -24,7 +25,7 @@ const SHOWN_EVERY: Duration = Duration::from_secs(2);
 /// For how long a step may be stuck before the command gives up, unless the client's timeout is longer.
 const STUCK_MAX: Duration = Duration::from_secs(20);
 
-/// How long nodes that run may take to connect to each other.
+/// How long running nodes may take to connect to each other.
 const CONNECTS_WITHIN: Duration = Duration::from_secs(5);
 
 /// How long a node that holds nothing any more gets to remove its data, before it is removed from the cluster.
@@ -34,7 +35,7 @@ pub(super) struct Work<'a> {
     options: Options<'a>,
     client: Client,
     pub(super) seen: Seen,
-    /// The node that need not answer.
+    /// The node that the command removes, replaces, readdresses or moves a replica from. It need not answer.
     absent: Option<NodeId>,
     /// Whether this command has finished the nodes' upgrade.
     has_upgraded: bool,
@@ -61,7 +62,7 @@ impl<'a> Work<'a> {
             absent,
             has_upgraded: false,
         };
-        work.look().await?;
+        work.refresh().await?;
         Ok(work)
     }
 
@@ -69,7 +70,7 @@ impl<'a> Work<'a> {
         STUCK_MAX.max(self.client.timeout())
     }
 
-    async fn look(&mut self) -> Result<(), Failure> {
+    async fn refresh(&mut self) -> Result<(), Failure> {
         let client = &self.client;
         let (status, versions, health_reports) =
             tokio::join!(biased; client.status(), client.versions(), client.health_reports());
@@ -78,7 +79,8 @@ impl<'a> Work<'a> {
         Ok(())
     }
 
-    /// Lists a node, unless it is there, and says how to start it.
+    /// Adds a node to the cluster's node list, unless it is listed already, and tells the operator how to
+    /// start it.
     pub(super) async fn add(&mut self, address: Address, redis: Option<Address>) -> Result<NodeId, Failure> {
         let is_new = self.seen.layout.node_at(&address).is_none();
         let change = LayoutChange::Add {
@@ -142,7 +144,8 @@ impl<'a> Work<'a> {
         Ok(())
     }
 
-    /// Asks for `change` until its `rule` has nothing left to do. A dry run applies the rule to its own copy.
+    /// Requests `change` until `rule` would no longer alter the node list. A dry run only applies the rule to
+    /// its own copy of the list.
     async fn change_list(
         &mut self,
         change: LayoutChange,
@@ -159,7 +162,7 @@ impl<'a> Work<'a> {
 
     /// Marks `node` as leaving, moves all that it holds to `heir` or to others, and removes it.
     pub(super) async fn retire(&mut self, node: NodeId, heir: Option<NodeId>) -> Result<(), Failure> {
-        // What is not possible leaves no mark.
+        // Check all moves first, so that an impossible request does not leave the node marked as leaving.
         for planned in self.seen.plan_to_empty(node, heir)?.moves {
             self.wait_until_spared(planned).await?;
         }
@@ -186,7 +189,7 @@ impl<'a> Work<'a> {
         }
     }
 
-    /// Waits for as long as it takes somebody to start a new node.
+    /// Waits, without a time limit, until somebody has started the new `node`.
     pub(super) async fn wait_for(&mut self, node: NodeId) -> Result<(), Failure> {
         self.seen.awaited = self.options.dry_run.then_some(node);
         let mut shown = Instant::now();
@@ -196,7 +199,7 @@ impl<'a> Work<'a> {
                 (self.options.note)(format!("waiting until {node} runs"));
             }
             sleep(PAUSE_MAX).await;
-            self.look().await?;
+            self.refresh().await?;
             if self.seen.versions.removed.contains(&node) {
                 return Err(Refused(format!("{node} was removed meanwhile")));
             }
@@ -217,7 +220,9 @@ impl<'a> Work<'a> {
                 continue;
             }
             self.make_move(*planned).await?;
-            let (done, all, seconds) = (done + 1, plan.moves.len(), began.elapsed().as_secs_f64());
+            let done = done + 1;
+            let all = plan.moves.len();
+            let seconds = began.elapsed().as_secs_f64();
             (self.options.result)(format!("{done} of {all}: moved {planned} in {seconds:.1} s"));
         }
         Ok(())
@@ -231,7 +236,7 @@ impl<'a> Work<'a> {
                 return Err(Refused(why));
             }
             sleep(PAUSE_MAX).await;
-            self.look().await?;
+            self.refresh().await?;
         }
         Ok(())
     }
@@ -250,7 +255,7 @@ impl<'a> Work<'a> {
         let began = Instant::now();
         let mut was_possible = began;
         while !self.try_for(SHOWN_EVERY, &change, is_done).await? {
-            self.look().await?;
+            self.refresh().await?;
             let seconds = began.elapsed().as_secs();
             match (self.seen.why_not(planned), self.seen.status_of(to)) {
                 (None, Some(Status { disk_usage, .. })) => {
@@ -309,9 +314,9 @@ impl<'a> Work<'a> {
     /// Waits until `node` has no replica left, or does not answer.
     async fn wait_until_empty(&mut self, node: NodeId) -> Result<(), Failure> {
         loop {
-            // Also the time for the last move to become known.
+            // This pause also gives the last move time to become known.
             sleep(PAUSE_MAX).await;
-            self.look().await?;
+            self.refresh().await?;
             if self
                 .seen
                 .status_of(node)
@@ -330,16 +335,18 @@ impl<'a> Work<'a> {
         }
     }
 
-    /// Asks for a change until the layout shows it, or the time is up. Returns whether it does.
+    /// Requests `change` until the layout shows it, or until `time` has passed. Returns whether the layout
+    /// shows it.
     async fn try_for(
         &mut self,
         time: Duration,
         change: &LayoutChange,
         is_done: impl Fn(&Layout) -> bool,
     ) -> Result<bool, Failure> {
-        let (began, mut pause) = (Instant::now(), PAUSE_MIN);
+        let began = Instant::now();
+        let mut pause = PAUSE_MIN;
         while !is_done(&self.seen.layout) && began.elapsed() < time {
-            self.allow(change).await?;
+            self.upgrade_for(change).await?;
             sleep(pause).await;
             pause = (2 * pause).min(PAUSE_MAX);
             match self.client.change_layout(change.clone()).await {
@@ -353,8 +360,8 @@ impl<'a> Work<'a> {
     }
 
     /// Finishes the upgrade of nodes of 0.9.0 that still use a version without `change`.
-    async fn allow(&mut self, change: &LayoutChange) -> Result<(), Failure> {
-        // The others adopt a version that one node uses.
+    async fn upgrade_for(&mut self, change: &LayoutChange) -> Result<(), Failure> {
+        // Take the highest active version, because the other nodes adopt a version that one node uses.
         let used = self
             .seen
             .versions
@@ -371,7 +378,7 @@ impl<'a> Work<'a> {
             .allow_layout_changes(self.absent)
             .await
             .map_err(|error| match error {
-                // The usual advice is about keys.
+                // Convert the error, because the client's usual advice for it is about keys.
                 Error::OutcomeUnknown { attempts, .. } => Failure::OutcomeUnknown(attempts),
                 Error::Unavailable { attempts } => Failure::Unavailable(format!(
                         "{attempts}.\nThis change needs all nodes, except one that leaves. If one is gone for good, begin with \
@@ -383,7 +390,7 @@ impl<'a> Work<'a> {
         (self.options.note)(
             "the nodes use their newest version from now on, and cannot go back to an older program".into(),
         );
-        self.look().await
+        self.refresh().await
     }
 }
 

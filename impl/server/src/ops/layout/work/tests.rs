@@ -72,7 +72,7 @@ async fn a_change_waits_for_all_nodes_only_if_their_version_lacks_it() {
             node.state = UpgradeState::at(WireVersion(used));
         }
         assert_eq!(
-            work.allow(change).await.is_err(),
+            work.upgrade_for(change).await.is_err(),
             waits,
             "{change:?} in version {used}"
         );
