@@ -1,4 +1,4 @@
-//! Answers, and how both versions of the protocol write them.
+//! Answers to commands, and their encoding in RESP2 and RESP3.
 
 use super::failure::Failure;
 use katakv_core::Bytes;
@@ -25,22 +25,22 @@ impl Protocol {
 /// The answer to a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Answer {
-    /// A word such as `OK`.
+    /// A status reply, such as `OK`.
     Status(&'static str),
-    /// The same from a script.
+    /// A status reply that a script has returned.
     Line(String),
     Bytes(Bytes),
-    /// A part of a value, which stays in memory once however many answers have parts of it.
+    /// A byte range of a value. The value is in memory only once, however many answers refer to parts of it.
     Part(Bytes, Range<usize>),
     Integer(i64),
     /// There is no such value.
     Null,
-    /// There is no list: the transaction was not executed.
+    /// The null array, which says that a transaction was not executed.
     NullList,
     List(Vec<Answer>),
     Map(Vec<(Answer, Answer)>),
     Failed(Failure),
-    // Only scripts make the rest.
+    // Only scripts produce the remaining variants.
     Set(Vec<Answer>),
     Boolean(bool),
     Double(String),
@@ -65,7 +65,7 @@ impl Answer {
         Answer::Integer(flag.into())
     }
 
-    /// The memory that it takes, if it shares none.
+    /// The memory that this answer takes, if it shares none with others.
     pub(super) fn bytes(&self) -> usize {
         size_of::<Answer>()
             + match self {
@@ -79,12 +79,13 @@ impl Answer {
             }
     }
 
-    /// Whether it is or contains an error that a timeout causes.
+    /// Whether this answer is or contains an error that a timeout can cause.
     pub(super) fn may_be_timeout(&self) -> bool {
         self.has_failure(Failure::may_be_timeout)
     }
 
-    /// Whether it is such an error, or a list with one, as the answers of `EXEC` and `KATAKV WITH` may be.
+    /// Whether this answer is an error that satisfies `is_such`, or a list that contains one. The answers of
+    /// `EXEC` and `KATAKV WITH` are such lists.
     pub(super) fn has_failure(&self, is_such: fn(&Failure) -> bool) -> bool {
         match self {
             Answer::Failed(failure) => is_such(failure),
@@ -93,13 +94,13 @@ impl Answer {
         }
     }
 
-    /// Its parts, which are written one after the other. A large answer is never in memory as a whole: a client may
-    /// ask for the same value thousands of times.
+    /// Returns the answer's parts, to be encoded one after the other. A large answer is never encoded in
+    /// memory as a whole, because a client may ask for the same value thousands of times.
     pub(super) fn parts(&self) -> Parts<'_> {
         Parts(vec![self])
     }
 
-    /// Writes the beginning of a list, or all of anything else, at the end of `to`.
+    /// Appends the encoding of this answer to `to`. For a list, set or map, that is only the header.
     fn encode(&self, protocol: Protocol, to: &mut Vec<u8>) {
         let line = |to: &mut Vec<u8>, kind: char, value: &dyn std::fmt::Display| {
             write!(to, "{kind}{value}\r\n").expect("a Vec takes everything");
@@ -113,7 +114,7 @@ impl Answer {
         match self {
             Answer::Status(word) => line(to, '+', word),
             Answer::Integer(number) => line(to, ':', number),
-            // A line break would end it too early.
+            // Replace line breaks, which would end the reply too early.
             Answer::Line(text) => line(to, '+', &text.replace(['\r', '\n'], " ")),
             Answer::Failed(failure) => line(to, '-', &failure.text.replace(['\r', '\n'], " ")),
             Answer::Null | Answer::NullList if is_new => line(to, '_', &""),
@@ -139,7 +140,7 @@ impl Answer {
     }
 }
 
-/// What is left to be written of an answer, the next part last.
+/// The parts of an answer that remain to be encoded, as a stack with the next part on top.
 pub(super) struct Parts<'a>(Vec<&'a Answer>);
 
 impl Parts<'_> {

@@ -1,8 +1,9 @@
-//! A Redis client's connection: its loop.
+//! The loop that serves a Redis client's connection.
 //!
-//! A client that gives up may write the same keys anew through another connection. So the rest of its pipeline must not be
-//! executed later: it fails at once after a timeout, and is dropped when the client turns out to have left. On a
-//! connection that users share, `commands/timeouts.rs` decides whose requests that affects.
+//! A client that gives up may write the same keys anew through another connection. So the rest of its
+//! pipeline must not be executed later: it fails at once after a timeout, and is dropped when the client
+//! turns out to have left. On a connection that users share, `commands/timeouts.rs` decides whose requests
+//! that affects.
 
 mod dispatch;
 mod with_token;
@@ -11,7 +12,7 @@ use super::Gateway;
 use super::outbox::{self, Outbox};
 use super::request::{self, ReadError, Request};
 use crate::answer::Answer;
-use crate::commands::info::Member;
+use crate::commands::info::GaugeGuard;
 use crate::commands::keyspace::SILENCE_MAX;
 use crate::commands::sessions::split_token;
 use crate::commands::state::Connection;
@@ -41,19 +42,20 @@ use tokio::time::{Instant, sleep, timeout};
 /// How many requests of a connection are executed together.
 const TOGETHER_MAX: usize = 64;
 
-/// What a part of the output takes beside its bytes.
+/// The memory that a part of the output takes besides its bytes.
 const PART_OVERHEAD_BYTES: usize = 128;
 
-/// How much is still read, and forgotten, after something that is no request.
+/// How many bytes are still read and discarded after a protocol error.
 const DISCARDED_BYTES_MAX: u64 = 64 << 20;
 
-/// How long the machine of a client that has left gets to reset the connection: in a pipeline that is merely long, and
-/// if it may well have given up: commands have taken long, or it has closed its end.
+/// How long a probe waits for the TCP reset from a client that has left. The short time applies in a pipeline
+/// that is merely long. The long time applies if the client may well have given up: commands have taken long,
+/// or it has closed its end.
 const RESET_WITHIN: Duration = Duration::from_millis(10);
 const RESET_AFTER_STALL_WITHIN: Duration = Duration::from_millis(200);
 
-/// How long a server that stops goes on with a pipeline. Libraries send an interrupted pipeline again as a
-/// whole, so it is better finished. But a client may never pause.
+/// How long a stopping server goes on with a pipeline. Libraries resend an interrupted pipeline as a whole,
+/// so finishing it is better. The time is limited because a client may never pause.
 const PIPELINE_GRACE: Duration = Duration::from_secs(1);
 
 impl Gateway {
@@ -86,7 +88,7 @@ pub(super) async fn serve(
         return Err(ConnectionError::TooManyConnections);
     };
     gateway.statistics.connections.fetch_add(1, Ordering::Relaxed);
-    let _client = Member::of(&gateway.statistics.clients);
+    let _client = GaugeGuard::of(&gateway.statistics.clients);
     let mut connection = Connection::new(
         Arc::clone(&gateway),
         Arc::clone(&handle),
@@ -95,7 +97,7 @@ pub(super) async fn serve(
     );
     connection.own_name = own_name;
     let activity = Arc::clone(&connection.activity);
-    let mut patience = pin!(wait::seldom(until_only_client_is_left(&gateway, &activity)));
+    let mut patience = pin!(wait::seldom(until_client_delays_shutdown(&gateway, &activity)));
     let (outbox, writing) = outbox::open(writer);
     tokio::pin!(writing);
     let served = tokio::select! {
@@ -113,9 +115,9 @@ pub(super) async fn serve(
     }
 }
 
-/// Resolves when the server stops, and the connection has executed no command for a while. Its client then does not read
-/// its answers, or does not send the rest of a request.
-async fn until_only_client_is_left(gateway: &Gateway, activity: &AtomicU64) {
+/// Resolves when the server is stopping and the connection has executed no command for a while. The client is
+/// then either not reading its answers, or not sending the rest of a request.
+async fn until_client_delays_shutdown(gateway: &Gateway, activity: &AtomicU64) {
     gateway.closing.begun().await;
     loop {
         let before = activity.load(Ordering::Relaxed);
@@ -186,7 +188,7 @@ impl Connection {
                 // The grace period is over.
                 break;
             }
-            // The pipeline ends where nothing more has arrived.
+            // The pipeline ends once no further request has arrived.
             if self
                 .timeouts
                 .as_ref()
@@ -197,7 +199,8 @@ impl Connection {
             if let Some(Err(ReadError::Protocol(why))) = &end {
                 output.extend(format!("-ERR Protocol error: {why}\r\n").into_bytes());
                 self.flush(&mut outbox, &mut output, &mut reader).await;
-                // A client that is still sending reads the answer afterwards. Closing now would take it away.
+                // Discard the remaining input first. A client that is still sending reads the error
+                // afterwards, and closing now would lose it.
                 let rest = &mut (&mut reader).take(DISCARDED_BYTES_MAX);
                 let mut discarded = io::sink();
                 tokio::select! {
@@ -212,7 +215,7 @@ impl Connection {
                 TOGETHER_MAX.min(2 * together)
             };
             let is_last = self.quits || end.is_some();
-            // The replies to requests that have come together leave together.
+            // Send the replies to requests that have arrived together in one flush.
             if is_last || is_large || reader.buffer().is_empty() {
                 self.flush(&mut outbox, &mut output, &mut reader).await;
             }
@@ -229,8 +232,8 @@ impl Connection {
         Ok(())
     }
 
-    /// Answers requests until the client ends the connection, or the grace period of a server that stops is
-    /// over. Returns whether the answers were large: then the first part of them is on its way.
+    /// Answers requests until the client ends the connection, or the grace period of a stopping server is
+    /// over. Returns whether the answers were large, in which case their first part has already been flushed.
     async fn answer_all(
         &mut self,
         requests: &mut VecDeque<Request>,
@@ -257,7 +260,7 @@ impl Connection {
                 *silent_since = Instant::now();
             }
             if self.gateway.closing.elapsed().is_some() {
-                // The process may end before the next command does.
+                // Flush now, because the process may end before the next command does.
                 self.flush(outbox, output, reader).await;
             }
             if self.gateway.is_grace_over() {
@@ -280,19 +283,22 @@ impl Connection {
                     }
                 }
             }
-            // The output has copies of the values. The list itself may be long.
+            // Release the memory, since the output has copies of the values. Drop the list too, which may be
+            // long.
             self.reply_memory = Vec::new();
         }
         is_large
     }
 
-    /// Answers the first requests. If that takes long, it watches for the end of the connection meanwhile.
+    /// Answers the first requests. If that takes long, this also watches for the end of the connection
+    /// meanwhile.
     async fn answer_and_watch(
         &mut self,
         requests: &mut VecDeque<Request>,
         reader: &mut Reader,
     ) -> Vec<Answer> {
-        let (began, may_have_left) = (Instant::now(), Arc::clone(&self.may_have_left));
+        let began = Instant::now();
+        let may_have_left = Arc::clone(&self.may_have_left);
         may_have_left.store(false, Ordering::Relaxed);
         let tokens = Vec::from_iter(tokens(requests).map(Option::<&Bytes>::cloned));
         self.is_shared |= tokens.iter().any(Option::is_some);
@@ -313,8 +319,9 @@ impl Connection {
         answers
     }
 
-    /// Sends the output in two parts. If the client has left, the first one is answered with a reset, and the second one
-    /// ends the connection. Reading would not show that: a client may close its end and still wait for the answers.
+    /// Checks that the client is still there, by sending the output in two parts. If the client has left, the
+    /// first part causes a TCP reset, and writing the second ends the connection. Reading would not show
+    /// that: a client may close its end and still wait for the answers.
     async fn probe(&self, outbox: &mut Outbox, output: &mut Vec<u8>, requests: &mut Reader) {
         let mut last = Vec::from_iter(output.pop());
         self.flush(outbox, output, requests).await;
@@ -334,23 +341,24 @@ impl Connection {
 
     /// Sends the output, and waits if the client has much to read.
     ///
-    /// It never depends on the budget, which this connection may hold itself. Without memory, the output goes
-    /// in small parts, each when the one before it is written. So only the client can hold it up, until
-    /// `WRITE_TIMEOUT`.
+    /// Progress never depends on the memory budget, which this connection may hold itself. Without memory,
+    /// the output goes in small parts, each once the previous part is written. So only the client can hold up
+    /// a flush, and only until `WRITE_TIMEOUT`.
     async fn flush(&self, outbox: &mut Outbox, output: &mut Vec<u8>, requests: &mut Reader) {
         if output.is_empty() {
             return;
         }
         let mut sent = 0;
         while sent < output.len() {
-            let (rest, is_idle) = (&output[sent..], outbox.unread() == 0);
+            let rest = &output[sent..];
+            let is_idle = outbox.unread() == 0;
             let is_free = is_idle && rest.len() <= FRAME_PART_BYTES;
             let budget = &self.gateway.capacity.unread_replies;
             let memory =
                 (!is_free).then(|| budget.take_from_others(&self.handle, PART_OVERHEAD_BYTES + rest.len()));
             let memory = memory.flatten();
             if is_idle {
-                // From here on the client has to do its part.
+                // From here on this memory waits for the client to read, so it may be evicted.
                 memory
                     .iter()
                     .chain(self.reply_memory.first())

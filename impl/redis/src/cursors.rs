@@ -1,5 +1,6 @@
-//! Where scans continue. A cursor of this store names a key and a state; one of Redis is a number. So the last
-//! ones are kept under numbers that cannot be guessed, and that another process does not have.
+//! The cursors of `SCAN`. A cursor of this store names a key and a state, but a Redis cursor is a number. So
+//! the process keeps the latest cursors under random numbers, which cannot be guessed and which another
+//! process does not have.
 
 use katakv_client::client::{Cursor, Partition};
 use katakv_platform as platform;
@@ -8,15 +9,15 @@ use rand::RngExt;
 use std::collections::VecDeque;
 use tokio::time::Instant;
 
-/// How many cursors each list keeps. An older one is an error: the scan has to start again.
+/// How many cursors each list keeps. Using an older cursor is an error, and the scan has to start again.
 const CURSORS_MAX: usize = 4096;
 
 /// Where a scan stands.
 #[derive(Clone, Debug)]
 pub(super) struct Position {
-    /// Those that are left, the current one first.
+    /// The partitions that remain to be scanned, the current one first.
     pub(super) partitions: VecDeque<Partition>,
-    /// `None` before the first page of that one.
+    /// The cursor in the current partition. `None` before that partition's first page.
     pub(super) cursor: Option<Cursor>,
     /// The partitions that the scan leaves to other masters.
     pub(super) omitted: Vec<Partition>,
@@ -24,7 +25,7 @@ pub(super) struct Position {
 }
 
 impl Position {
-    /// Before the first page of these `partitions`.
+    /// Returns the position before the first page of these `partitions`.
     pub(super) fn beginning(partitions: VecDeque<Partition>) -> Position {
         Position {
             omitted: Partition::all().filter(|it| !partitions.contains(it)).collect(),
@@ -41,14 +42,15 @@ impl Position {
 pub(super) struct Cursors(Mutex<[VecDeque<(u64, Position)>; 2]>);
 
 impl Cursors {
-    /// Records that the cursor `from` has led to `next`, and returns the number of that. 0 is the beginning and the end.
+    /// Records that the cursor `from` has led to the position `next`, and returns the number of the new
+    /// cursor. The number 0 stands for both the beginning and the end of a scan.
     pub(super) fn advance(&self, from: u64, next: Position) -> u64 {
         let [unused, used] = &mut *self.0.lock();
         let place = unused.iter().rposition(|(number, _)| *number == from);
         used.extend(place.and_then(|place| unused.remove(place)));
         let mut number = 0;
         if !next.partitions.is_empty() {
-            // Some clients keep it in a double.
+            // Keep the number exact in a double, because some clients store it in one.
             number = platform::rng().random_range(1..1 << f64::MANTISSA_DIGITS);
             unused.push_back((number, next));
         }

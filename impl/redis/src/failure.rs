@@ -34,7 +34,7 @@ pub(super) enum Code {
 }
 
 impl Code {
-    /// How the reply begins.
+    /// The text with which a reply of this code begins.
     fn text(self) -> &'static str {
         match self {
             Code::Error => "ERR",
@@ -104,14 +104,15 @@ impl Failure {
         self.code == Code::Lost
     }
 
-    /// One error for the failures of a command's parts. A loss is reported only once, so all losses are in it, first.
+    /// Combines the failures of a command's parts into one error. A loss is reported only once, so the error
+    /// lists all losses, followed by the first other failure.
     pub(super) fn of_parts(failures: Vec<Failure>) -> Option<Failure> {
         let (lost, others): (Vec<_>, Vec<_>) = failures.into_iter().partition(Failure::is_lost);
         let reported = lost.into_iter().chain(others.into_iter().next());
         reported.reduce(|all, next| all.followed_by(". Also: ").followed_by(&next.text))
     }
 
-    /// Whether a command fails like this when its time is up.
+    /// Whether a timeout can cause this kind of failure.
     pub(super) fn may_be_timeout(&self) -> bool {
         matches!(self.code, Code::Unavailable | Code::Unknown | Code::TryAgain)
     }
@@ -149,7 +150,7 @@ impl Failure {
         )
     }
 
-    /// Adds the other way out for a transaction that does not fit into one entry.
+    /// Adds the advice to set `redis.split_transactions`, for a transaction that does not fit into one entry.
     pub(super) fn or_split(self) -> Failure {
         self.followed_by(
             ", or set `redis.split_transactions = true`: then each partition executes its part atomically",

@@ -1,14 +1,16 @@
 //! The Redis protocol: clients of Redis can use this store as they are.
 //!
 //! Nodes and routers listen for them at an address of their own, and execute their commands as clients of the
-//! cluster. Leaders answer its reads. Each connection has a [`Session`](katakv_wire::session::Session), too: so it
-//! learns of a loss, and can read from followers without going back in time.
+//! cluster. By default, leaders answer the reads. Each connection has a
+//! [`Session`](katakv_wire::session::Session), too: so it learns of a loss, and can read from followers
+//! without going back in time.
 //!
 //! - `request.rs`: bytes to commands; `answer.rs` and `failure.rs`: answers to bytes
 //! - `connection.rs`: the loop of a connection; `outbox.rs`: answers that the client has yet to read
 //! - `settings.rs`: what an operator chooses
-//! - `commands/`: every command, each in one place. They work on `state.rs`, what a connection remembers, `user.rs`, who
-//!   has sent a command, `queue.rs`, the commands of a transaction, and `topology.rs`, which server has which slots
+//! - `commands/`: every command, each in one place. They work on `state.rs`, what a connection remembers,
+//!   `user.rs`, who has sent a command, `queue.rs`, the commands of a transaction, and `topology.rs`, which
+//!   server has which slots
 //! - `commands/keyspace/`: reads the keys that commands need, and makes their changes as one transaction
 //!
 //! What differs from Redis is in `specs/running/redis.md`.
@@ -29,7 +31,7 @@ pub use settings::{Reads, RedisSettings};
 
 use commands::info::Statistics;
 use commands::keyspace::WriteBatchers;
-use commands::listing::ToldAddresses;
+use commands::listing::NotifiedAddresses;
 use commands::scripts::{Scripts, Threads};
 use cursors::Cursors;
 use katakv_client::client::{Client, Cluster};
@@ -49,7 +51,7 @@ use tokio::time::Instant;
 pub struct Gateway {
     client: Client,
     cluster: Cluster,
-    /// If each node has its own slots.
+    /// The Redis addresses and leaders of the nodes, if each node has its own slots.
     nodes: Option<RedisNodes>,
     credentials: Option<Credentials>,
     capacity: Arc<Capacity>,
@@ -60,7 +62,7 @@ pub struct Gateway {
     script_threads: Threads,
     batchers: WriteBatchers,
     statistics: Statistics,
-    told_addresses: ToldAddresses,
+    notified_addresses: NotifiedAddresses,
     clock: Arc<Clock>,
     started: Instant,
     /// Names this process to clients of Redis Cluster.
@@ -68,7 +70,8 @@ pub struct Gateway {
 }
 
 impl Gateway {
-    /// Commands are sent to `cluster`. The connections count as those of other clients do, in `capacity`.
+    /// Creates a gateway that sends commands to `cluster`. Its connections count against `capacity`, like
+    /// those of other clients.
     pub fn new(
         cluster: Cluster,
         nodes: Option<RedisNodes>,
@@ -91,7 +94,7 @@ impl Gateway {
             script_threads: Threads::default(),
             batchers: WriteBatchers::default(),
             statistics: Statistics::default(),
-            told_addresses: ToldAddresses::default(),
+            notified_addresses: NotifiedAddresses::default(),
             clock,
             started: Instant::now(),
             id: (0..5).map(|_| format!("{:08x}", rng.random::<u32>())).collect(),
@@ -103,9 +106,9 @@ impl Gateway {
         self.clock.now().earliest_ms
     }
 
-    /// Serves until connections have to end, and returns when they have.
+    /// Serves `listener` until the server stops, and returns when all connections have ended.
     pub fn run(self, settings: RedisSettings, listener: Listener) -> BoxFuture<'static, ()> {
-        // In a box, so that this crate alone compiles the commands.
+        // Box the future, so that only this crate compiles the commands.
         Box::pin(Arc::new(Gateway { settings, ..self }).accept(listener))
     }
 

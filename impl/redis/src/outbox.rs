@@ -19,10 +19,10 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};
 
-/// With more than this, the connection waits for a client that reads.
+/// With more unsent bytes than this, the connection waits for the client, if that client reads.
 const UNREAD_BYTES_MAX: usize = 1 << 20;
 
-/// A client that has read nothing for so long may be sending.
+/// A client that has read nothing for this long may be busy sending.
 const READS_WITHIN: Duration = Duration::from_millis(10);
 
 /// Some bytes of answers, and the memory that they take.
@@ -31,19 +31,20 @@ struct Part {
     memory: Option<Share>,
 }
 
-/// Takes answers. Dropping it ends the writer once everything is written.
+/// The queue of a connection's answers. Dropping it ends the writer once everything is written.
 pub(super) struct Outbox {
     /// `None` tells the client that no more answers come.
     parts: mpsc::UnboundedSender<Option<Part>>,
-    /// How many bytes it has taken, and how many of them are written. The end counts as one byte.
+    /// How many bytes the outbox has accepted, and how many of them are written. The end marker counts as one
+    /// byte.
     taken: usize,
     written: watch::Receiver<usize>,
-    /// How many were written when the client last read nothing for a while.
+    /// The value of `written` when the client last read nothing for a while.
     stalled_at: Option<usize>,
     requests: Arc<AtomicU64>,
 }
 
-/// An outbox for `writer`, and what writes its content.
+/// Returns an outbox for `writer`, and the future that writes its content.
 pub(super) fn open(writer: WriteHalf) -> (Outbox, impl Future<Output = Result<(), ConnectionError>>) {
     let (parts, queue) = mpsc::unbounded_channel();
     let (progress, written) = watch::channel(0);
@@ -62,7 +63,7 @@ impl Outbox {
     /// Queues a part. It goes out at once if the client reads.
     pub(super) fn put(&mut self, bytes: Vec<u8>, memory: Option<Share>) {
         self.taken += bytes.len();
-        // It fails only when the writer has ended, and the connection with it.
+        // Sending fails only if the writer has ended, and the connection with it.
         let _ = self.parts.send(Some(Part { bytes, memory }));
     }
 
@@ -80,12 +81,12 @@ impl Outbox {
         linger(requests, LINGER_SILENCE).await;
     }
 
-    /// How many bytes are not written.
+    /// How many queued bytes have not been written yet.
     pub(super) fn unread(&self) -> usize {
         self.taken - *self.written.borrow()
     }
 
-    /// Waits until more is written, but no longer than this.
+    /// Waits until more bytes are written, but no longer than `most`.
     pub(super) async fn wait_for_progress(&mut self, most: Duration) {
         if let Ok(Err(_)) = timeout(most, self.written.changed()).await {
             // The writer has ended, and the connection ends with it.
@@ -93,7 +94,7 @@ impl Outbox {
         }
     }
 
-    /// Waits while there is much to read, unless the client is still sending.
+    /// Waits while the client has much left to read, unless it is still sending.
     pub(super) async fn wait_for_client(&mut self, requests: &mut Reader) {
         let mut may_send = true;
         while self.unread() > UNREAD_BYTES_MAX {
@@ -123,7 +124,7 @@ impl Outbox {
         }
     }
 
-    /// The client has sent a request.
+    /// Records that the client has sent a request, which keeps a blocked write from timing out.
     pub(super) fn client_has_sent(&self) {
         self.requests.fetch_add(1, Ordering::Relaxed);
     }
@@ -152,11 +153,11 @@ async fn write(
                         return Err(io::Error::from(io::ErrorKind::WriteZero).into());
                     }
                     rest = &rest[written..];
-                    // Only who reads makes progress.
+                    // Only a client that reads counts as making progress.
                     memory.iter().for_each(Share::progress);
                     progress.send_modify(|total| *total += written);
                 }
-                // It is still sending.
+                // The client is still sending requests, so keep waiting.
                 Err(_) if requests.load(Ordering::Relaxed) > before => {}
                 Err(_) => return Err(ConnectionError::WriteTimeout),
             }

@@ -1,7 +1,7 @@
 //! Reads requests: a list of byte strings, or a line of words as people type it into a terminal.
 //!
-//! Requests are never nested, and this reader knows nothing else. A general decoder of the protocol follows
-//! lists within lists, and a few megabytes of these exhaust its stack.
+//! Requests are never nested, and this reader accepts nothing but requests. A general decoder of the protocol
+//! follows lists within lists, and a few megabytes of these exhaust its stack.
 
 use katakv_core::Bytes;
 use katakv_listener::bounds::{CLIENT_FRAME_BYTES_MAX, FRAME_PART_BYTES, FRAME_TIMEOUT};
@@ -17,24 +17,24 @@ use std::pin::pin;
 use std::sync::Arc;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt};
 
-/// How long a line may be: a length, or a request that was typed.
+/// The maximum length of a line, which holds either a length or an inline request.
 const LINE_BYTES_MAX: u64 = 64 << 10;
-/// What a word takes beside its bytes. So many empty words are not free.
+/// The memory that a word takes besides its bytes. It keeps a large number of empty words from being free.
 const WORD_OVERHEAD_BYTES: usize = 48;
 /// How many words a request may have. The largest request then takes 8 MiB of memory, which one address gets
 /// with any configuration.
 const WORDS_MAX: usize = 125_000;
-/// The memory for so many words is taken at a time.
+/// Memory is reserved for this many words at a time.
 const PART_WORDS: usize = FRAME_PART_BYTES / WORD_OVERHEAD_BYTES;
 /// How long a request may be while the client has yet to authenticate.
 const UNAUTHENTICATED_BYTES_MAX: usize = 16 << 10;
-/// A request of this length is below every bound.
+/// A request of up to this length is within every limit.
 const SMALL_BYTES_MAX: usize = 2 << 10;
 
-/// Why there is no request.
+/// Why no request could be read.
 #[derive(Debug)]
 pub(super) enum ReadError {
-    /// It is not one. The connection ends with this message.
+    /// The bytes are not a valid request. The connection ends with this message.
     Protocol(String),
     Connection(ConnectionError),
 }
@@ -62,7 +62,7 @@ impl From<io::Error> for ReadError {
 pub(super) struct Request {
     /// The name of a command, and its arguments.
     pub(super) words: Vec<Bytes>,
-    /// The memory that they take, if they are large.
+    /// The memory that the words take, if they are large.
     pub(super) memory: Vec<Share>,
 }
 
@@ -94,9 +94,10 @@ pub(super) async fn read(
     request.map_err(|_| ConnectionError::IncompleteFrame)?.map(Some)
 }
 
-/// The requests that have come together with the first one, at most `most`, and how the connection has ended if
-/// it has. Together they are hardly larger than the read buffer: a large one must not wait for the memory of those
-/// before it. Before the client has authenticated, its requests come one by one.
+/// Reads the requests that have arrived together with the `first` one, at most `most` in all. Also returns
+/// how the connection has ended, if it has. Together the requests are hardly larger than the read buffer,
+/// because a large request must not wait for the memory of those before it. Before the client has
+/// authenticated, its requests come one by one.
 pub(super) async fn read_together(
     first: Result<Option<Request>, ReadError>,
     most: usize,
@@ -104,7 +105,9 @@ pub(super) async fn read_together(
     connection: &Arc<ConnectionHandle>,
     capacity: &Capacity,
 ) -> (VecDeque<Request>, Option<Result<(), ReadError>>) {
-    let (mut requests, mut bytes, mut next) = (VecDeque::new(), 0, first);
+    let mut requests = VecDeque::new();
+    let mut bytes = 0;
+    let mut next = first;
     loop {
         match next {
             Ok(Some(request)) => {
@@ -121,9 +124,9 @@ pub(super) async fn read_together(
     }
 }
 
-/// The words and the length of the first request, if it is small, valid and complete, as most are. Such a request needs
-/// no timeout and no budget, which saves a third of a router's instructions for a pipelined `INCR`. [`read_begun`] reads
-/// all others.
+/// Returns the words and the length of the first request in `buffer`, if it is small, valid and complete, as
+/// most are. Such a request needs no timeout and no budget, which saves a third of a router's instructions
+/// for a pipelined `INCR`. [`read_begun`] reads all others.
 fn buffered(buffer: &[u8]) -> Option<(Vec<Bytes>, usize)> {
     let small = &buffer[..buffer.len().min(SMALL_BYTES_MAX)];
     let [b'*', count @ b'1'..=b'9', b'\r', b'\n', rest @ ..] = small else {
@@ -167,8 +170,8 @@ async fn read_begun(
     let mut buffer = Vec::new();
     let line = read_line(reader, &mut buffer).await?;
     let Some(count) = line.strip_prefix(b"*") else {
-        // It takes no memory from the budget, so it has to be small.
-        return typed(line, left.min(FRAME_PART_BYTES));
+        // An inline request takes no memory from the budget, so it has to be small.
+        return parse_inline(line, left.min(FRAME_PART_BYTES));
     };
     // A negative number of words is as good as none.
     let count = number(count).map(|count| usize::try_from(count).unwrap_or(0));
@@ -187,7 +190,8 @@ async fn read_begun(
     if count > WORDS_MAX || must_authenticate && count > left / WORD_OVERHEAD_BYTES {
         return Err(too_large("multibulk"));
     }
-    let (mut words, mut incoming) = (Vec::new(), Incoming::default());
+    let mut words = Vec::new();
+    let mut incoming = Incoming::default();
     for place in 0..count {
         if place > 0 && place.is_multiple_of(PART_WORDS) {
             incoming.take(FRAME_PART_BYTES, connection, capacity).await;
@@ -211,8 +215,9 @@ async fn read_begun(
     Ok(Request { words, memory })
 }
 
-/// The words of a line that somebody has typed. They may take `bytes_max` bytes of memory.
-fn typed(line: &[u8], bytes_max: usize) -> Result<Request, ReadError> {
+/// Parses an inline request, which is a line that somebody has typed. Its words may take `bytes_max` bytes of
+/// memory.
+fn parse_inline(line: &[u8], bytes_max: usize) -> Result<Request, ReadError> {
     let words = line
         .split(u8::is_ascii_whitespace)
         .filter(|word| !word.is_empty());
@@ -220,19 +225,19 @@ fn typed(line: &[u8], bytes_max: usize) -> Result<Request, ReadError> {
     if bytes_of(&words) > bytes_max {
         return Err(ReadError::protocol("too big inline request"));
     }
-    // A browser sends what any page wants it to send. None of it is a command.
+    // Refuse HTTP, because any web page can make a browser send a request here.
     let is_http = |first: &Bytes| {
         ["POST", "HOST:"]
             .iter()
             .any(|word| first.eq_ignore_ascii_case(word.as_bytes()))
     };
-    // A page chooses the method, so it may be `DEL`.
+    // A page chooses the HTTP method, so the first word may be a command such as `DEL`.
     let is_request_line =
         matches!(&words[..], [_, path, version] if path.starts_with(b"/") && version.starts_with(b"HTTP/"));
     if is_request_line || words.first().is_some_and(is_http) {
         return Err(ReadError::protocol("this is no web server"));
     }
-    // The page can also choose a part of what a browser says first with TLS.
+    // Refuse control characters, because a page can also choose a part of a browser's TLS handshake.
     if line
         .iter()
         .any(|byte| byte.is_ascii_control() && !byte.is_ascii_whitespace())

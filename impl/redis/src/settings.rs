@@ -10,14 +10,15 @@ use serde::{Deserialize, Deserializer};
 pub struct RedisSettings {
     /// What the reads of a new connection include.
     pub reads: Reads,
-    /// When its writes are acknowledged.
+    /// The level at which the writes of a new connection are acknowledged.
     #[serde(deserialize_with = "level")]
     pub level: AckLevel,
-    /// A transaction may have keys of several partitions. Each executes its part atomically.
+    /// Whether a transaction may have keys of several partitions. Each partition executes its part
+    /// atomically.
     pub split_transactions: bool,
-    /// The commands of a pipeline keep their order only within each partition.
+    /// Whether the commands of a pipeline keep their order only within each partition.
     pub split_pipelines: bool,
-    /// Clients may run scripts. Without them, the server starts no other process.
+    /// Whether clients may run scripts. Without scripts, the server starts no other process.
     pub scripts: bool,
 }
 

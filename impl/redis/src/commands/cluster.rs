@@ -1,4 +1,4 @@
-//! What clients of Redis Cluster ask.
+//! The commands that Redis Cluster clients use to find the servers.
 
 use super::{Command, Run, capitals, unknown_subcommand};
 use crate::answer::Answer;
@@ -9,7 +9,8 @@ use katakv_core::{Bytes, Partition, SLOTS, slot_of_key};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// A partition whose leader cannot be confirmed in this time has failed. It is longer than an election.
+/// A partition counts as failed if its leader cannot be confirmed within this time, which is longer than an
+/// election.
 pub(super) const PROBE_TIMEOUT: Duration = Duration::from_millis(1500);
 
 pub(super) const COMMANDS: &[Command] = &[
@@ -49,10 +50,10 @@ async fn describe(connection: &mut Connection, words: &[Bytes]) -> Result<Answer
     }
 }
 
-/// Each with its leader, and with those of its followers that lead nothing.
+/// Returns the shards, each with its leader and with those of its followers that lead no partition.
 ///
-/// To libraries a server is a master or a replica, and never both. They also forget a server that is not named at all, and
-/// then know nobody to ask when the masters stop.
+/// Client libraries treat a server as either a master or a replica, never as both. They also forget a server
+/// that is not listed at all, and then have nobody to ask when the masters stop.
 async fn shards(connection: &Connection) -> Vec<Shard> {
     let status = match connection.gateway.nodes {
         Some(_) => connection.gateway.client.status().await.unwrap_or_default().nodes,
@@ -78,7 +79,8 @@ fn masters(shards: &[Shard]) -> BTreeSet<String> {
         .collect()
 }
 
-/// The cluster is `ok` if every leader answers, and a majority confirms it.
+/// Builds the text of `CLUSTER INFO`. The cluster is `ok` if every partition's leader answers, confirmed by a
+/// majority.
 async fn state(connection: &Connection) -> String {
     let mut probe = connection.fork();
     probe.client = probe.client.with_timeout(PROBE_TIMEOUT);
@@ -100,12 +102,12 @@ async fn state(connection: &Connection) -> String {
     )
 }
 
-/// The first and the last slot.
+/// The first and the last slot of `shard`.
 fn ends(shard: &Shard) -> [u16; 2] {
     [shard.slots.start, shard.slots.end - 1]
 }
 
-/// As in Redis, a replica that is down is left out.
+/// Builds a shard's item in the answer to `CLUSTER SLOTS`. As in Redis, a replica that is down is left out.
 fn slots(shard: Shard) -> Answer {
     let ends = ends(&shard).map(|slot| Answer::Integer(slot.into()));
     let server = |(
@@ -133,10 +135,10 @@ fn slots(shard: Shard) -> Answer {
     )
 }
 
-/// A server, with the master whose replica it is, or with the slots that it leads.
+/// A server, its master if it is a replica, and the slot ranges that it leads.
 type Listed<'a> = (&'a Server, Option<&'a str>, Vec<[u16; 2]>);
 
-/// Each server once.
+/// Lists each server of `shards` once, by its id.
 fn servers(shards: &[Shard]) -> BTreeMap<&str, Listed<'_>> {
     let mut servers = BTreeMap::new();
     for shard in shards {
@@ -151,7 +153,7 @@ fn servers(shards: &[Shard]) -> BTreeMap<&str, Listed<'_>> {
     servers
 }
 
-/// What Redis calls shards: a master with all its slots, and its replicas.
+/// Builds the answer to `CLUSTER SHARDS`. In Redis, a shard is a master with all its slots, and its replicas.
 fn by_master(shards: Vec<Shard>) -> Answer {
     let servers = servers(&shards);
     let described = |(server, master, _): &Listed<'_>| {
@@ -194,7 +196,8 @@ fn by_master(shards: Vec<Shard>) -> Answer {
     Answer::List(shards.collect())
 }
 
-/// A line for each server. There is no bus between them, so its port, times and epoch are 0.
+/// Builds the text of `CLUSTER NODES`, with a line for each server. There is no cluster bus, so the bus port,
+/// the ping times and the epoch are 0.
 fn nodes(shards: &[Shard], own: &str) -> String {
     let line = |(server, master, slots): Listed<'_>| {
         let Server {

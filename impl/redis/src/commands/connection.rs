@@ -106,7 +106,8 @@ pub(super) const COMMANDS: &[Command] = &[
 ];
 
 async fn greet(connection: &mut Connection, words: &[Bytes]) -> Result<Answer, Failure> {
-    let (mut protocol, mut name) = (connection.protocol, None);
+    let mut protocol = connection.protocol;
+    let mut name = None;
     if let Some(version) = words.get(1) {
         let not_a_number = || Failure::error("Protocol version is not an integer or out of range");
         protocol = match decimal(version).ok_or_else(not_a_number)? {
@@ -152,17 +153,16 @@ async fn greet(connection: &mut Connection, words: &[Bytes]) -> Result<Answer, F
 }
 
 impl Connection {
-    /// Fails unless the client has the role `write`. Only nodes know that, so one of them gets an empty transaction: it
-    /// checks the role before it refuses that as invalid.
+    /// Fails unless the client has the role `write`. Only nodes know the roles, so this sends a node an empty
+    /// transaction. The node checks the role before it refuses the transaction as invalid.
     pub(crate) async fn check_writer(&mut self) -> Result<(), Error> {
         if self.gateway.credentials.is_none() {
             return Ok(());
         }
-        let (transaction, level) = (Transaction::default(), self.level);
-        let (cluster, empty) = (
-            self.gateway.cluster.for_client(self.access_token),
-            RequestBody::Transact { transaction, level },
-        );
+        let transaction = Transaction::default();
+        let level = self.level;
+        let cluster = self.gateway.cluster.for_client(self.access_token);
+        let empty = RequestBody::Transact { transaction, level };
         let checked = match Box::pin(cluster.request(Partition(0), &empty, 0)).await {
             Ok(_) | Err(Error::Invalid(_)) => Ok(()),
             Err(denied @ Error::PermissionDenied { .. }) => Err(denied),
@@ -174,14 +174,15 @@ impl Connection {
 
     /// Ends the connection if its access token has been revoked. Redis does the same if a user is deleted.
     ///
-    /// It asks a node if a command was denied, and otherwise from time to time: some commands need no node.
+    /// The token is checked at a node after a command was denied. It is also checked periodically, because
+    /// some commands need no node.
     pub(crate) async fn end_if_revoked(&mut self, answers: &[Answer]) {
         let is_denied = |answer: &Answer| answer.has_failure(Failure::is_denied);
         let is_due = |checked: Instant| checked.elapsed() >= TOKEN_CHECK_INTERVAL;
         if self.token_checked.is_some_and(is_due) || answers.iter().any(is_denied) {
             self.token_checked = self.token_checked.map(|_| Instant::now());
-            // If no node answers in time, the client goes on. If one does, the token may be valid, and its
-            // role too low.
+            // End the connection only if the node rejects the token itself. A denied command may only mean
+            // that the token's role is too low. If no node answers in time, the client goes on.
             let client = self.client.with_timeout(TOKEN_CHECK_TIMEOUT);
             let checked = check_token(&client).await;
             self.quits |= matches!(checked, Err(Error::PermissionDenied { .. }));
@@ -189,7 +190,8 @@ impl Connection {
     }
 }
 
-/// Only nodes know the access tokens. So one of them is asked something that every valid token allows.
+/// Checks the access token of `client`. Only nodes know the tokens, so this sends a request that every valid
+/// token allows.
 async fn check_token(client: &Client) -> Result<(), Error> {
     client.fate(Partition(0), EntryId::ZERO).await.map(drop)
 }

@@ -84,7 +84,8 @@ pub(super) const COMMANDS: &[Command] = &[
     },
 ];
 
-/// When a key expires that `command` gives this time to live, or this deadline.
+/// Returns the deadline, in milliseconds since the Unix epoch, that `command` sets with `amount` in `unit`.
+/// Fails unless `amount` is a positive integer.
 pub(super) fn deadline(unit: &str, amount: &Bytes, now_ms: u64, command: &str) -> Result<u64, Failure> {
     let amount = decimal(amount).ok_or_else(Failure::not_an_integer)?;
     let time = time(unit, amount, now_ms, command)?;
@@ -95,7 +96,7 @@ pub(super) fn deadline(unit: &str, amount: &Bytes, now_ms: u64, command: &str) -
     }
 }
 
-/// The time in milliseconds since the Unix epoch.
+/// Converts `amount` in `unit`, such as `EX` or `PXAT`, to milliseconds since the Unix epoch.
 fn time(unit: &str, amount: i64, now_ms: u64, command: &str) -> Result<u64, Failure> {
     let now_ms = i64::try_from(now_ms).unwrap_or(i64::MAX);
     let time = match unit {
@@ -106,7 +107,7 @@ fn time(unit: &str, amount: i64, now_ms: u64, command: &str) -> Result<u64, Fail
         _ => return Err(Failure::syntax()),
     };
     let time = time.ok_or_else(|| invalid_time(command, ""))?;
-    // The store would refuse a later one, and a whole transaction with it.
+    // Refuse a later time here, because the store would refuse the whole transaction that contains it.
     if time > now_ms.saturating_add(TTL_MS_MAX as i64) {
         let days = TTL_MS_MAX / (24 * 60 * 60 * 1000);
         return Err(invalid_time(
@@ -117,12 +118,13 @@ fn time(unit: &str, amount: i64, now_ms: u64, command: &str) -> Result<u64, Fail
     Ok(u64::try_from(time).unwrap_or(0))
 }
 
-/// Redis's error, with the `cause` if Redis would have accepted the time.
+/// Builds Redis's error for an invalid time. `cause` adds an explanation if Redis would have accepted the
+/// time.
 fn invalid_time(command: &str, cause: &str) -> Failure {
     Failure::error(format_args!("invalid expire time in '{command}' command{cause}"))
 }
 
-/// When EXPIRE changes a key.
+/// A condition under which `EXPIRE` changes a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Only {
     WithoutExpiry,
@@ -173,7 +175,8 @@ fn expire(view: &mut View<'_>, words: &[Bytes], unit: &str) -> Result<Answer, St
         Only::Sooner => at < before,
     });
     if may_change {
-        let (bytes, expires_ms) = (value.bytes, Some(at));
+        let bytes = value.bytes;
+        let expires_ms = Some(at);
         view.put_expiring(&words[1], Value { bytes, expires_ms }, unit);
     }
     Ok(Answer::flag(may_change))

@@ -5,7 +5,7 @@ use crate::failure::Failure;
 use rustc_apfloat::ieee::X87DoubleExtended as LongDouble;
 use rustc_apfloat::{Float, Round, Status};
 
-/// Redis reads no longer number. Every finite one has fewer digits before its point.
+/// The length of the longest number that Redis parses. Every finite number has fewer digits before its point.
 const DIGITS_MAX: usize = 5 * 1024 - 1;
 
 /// One, in units of the last decimal place that is printed.
@@ -39,7 +39,7 @@ fn parse(text: &[u8]) -> Option<LongDouble> {
     (parsed.value.is_finite() && !has_vanished).then_some(parsed.value)
 }
 
-/// A number that is not negative, as C prints it with `%.17Lf`, but without zeros at the end of its decimal places.
+/// Formats a non-negative number as C does with `%.17Lf`, but without trailing zeros in its decimal places.
 fn print(number: LongDouble) -> String {
     // The number is its 64-bit significand, divided by two to the power of `shift`.
     let bits = number.to_bits();
@@ -50,7 +50,8 @@ fn print(number: LongDouble) -> String {
     let Some(unit) = 1_u128.checked_shl(shift) else {
         return "0".to_owned();
     };
-    let (places, rest) = (scaled / unit, scaled % unit);
+    let places = scaled / unit;
+    let rest = scaled % unit;
     let rounds_up = rest > unit - rest || rest == unit - rest && places % 2 == 1;
     let places = places + u128::from(rounds_up);
     let text = format!("{}.{:017}", places / ONE, places % ONE);

@@ -1,4 +1,4 @@
-//! `INFO`. Each figure is measured, or it is left out.
+//! The command `INFO`. It reports only figures that are measured, and leaves out the others.
 
 use super::server::REDIS_VERSION;
 use super::{AnswerFuture, capitals, scans};
@@ -14,15 +14,16 @@ use tokio::time::{Instant, timeout};
 
 /// How long `INFO` waits for the keys to be counted. Libraries send it when they connect.
 const COUNT_TIMEOUT: Duration = Duration::from_millis(500);
-/// So few keys are counted each time. With more, the next count comes after a pause of so many times the last one.
+/// Up to `FEW_KEYS` keys are counted for every `INFO`. With more keys, the next count waits for
+/// `PAUSE_FACTOR` times the duration of the last one.
 const FEW_KEYS: usize = 10_000;
 const PAUSE_FACTOR: u32 = 50;
 
-/// What the clients of this process do.
+/// Counters for the Redis clients of this process.
 #[derive(Default)]
 pub(crate) struct Statistics {
     pub(crate) clients: AtomicU64,
-    /// Those in `WAIT`.
+    /// How many clients are blocked in `WAIT`.
     pub(crate) waiting: AtomicU64,
     pub(crate) connections: AtomicU64,
     pub(crate) commands: AtomicU64,
@@ -30,17 +31,17 @@ pub(crate) struct Statistics {
     counted: Mutex<Option<Counted>>,
 }
 
-/// One of those that a figure counts, for as long as it lives.
-pub(crate) struct Member<'a>(&'a AtomicU64);
+/// A guard that adds one to a gauge, and subtracts it when dropped.
+pub(crate) struct GaugeGuard<'a>(&'a AtomicU64);
 
-impl Member<'_> {
-    pub(crate) fn of(figure: &AtomicU64) -> Member<'_> {
+impl GaugeGuard<'_> {
+    pub(crate) fn of(figure: &AtomicU64) -> GaugeGuard<'_> {
         figure.fetch_add(1, Ordering::Relaxed);
-        Member(figure)
+        GaugeGuard(figure)
     }
 }
 
-impl Drop for Member<'_> {
+impl Drop for GaugeGuard<'_> {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::Relaxed);
     }
@@ -49,7 +50,7 @@ impl Drop for Member<'_> {
 #[derive(Clone, Copy)]
 struct Counted {
     keys: usize,
-    /// `None` if the nodes have not said.
+    /// How many keys have a TTL. `None` if the nodes have not reported that.
     with_ttl: Option<u32>,
     at: Instant,
     took: Duration,
@@ -82,7 +83,8 @@ pub(super) fn run<'a>(connection: &'a mut Connection, _: &'a User, words: &'a [B
 }
 
 fn sections(connection: &Connection) -> Vec<(&'static str, String)> {
-    let (gateway, figures) = (&connection.gateway, &connection.gateway.statistics);
+    let gateway = &connection.gateway;
+    let figures = &connection.gateway.statistics;
     let [clients, waiting, connections, commands] = [
         &figures.clients,
         &figures.waiting,
@@ -111,7 +113,7 @@ fn sections(connection: &Connection) -> Vec<(&'static str, String)> {
             format!("connected_clients:{clients}\nblocked_clients:{waiting}\n"),
         ),
         ("Memory", memory),
-        // It does not listen while it loads, and every write goes to a log.
+        // The port does not listen while the node loads, and every write goes to a log.
         ("Persistence", "loading:0\naof_enabled:1\n".into()),
         (
             "Stats",
@@ -131,7 +133,8 @@ fn resident_bytes() -> Option<u64> {
     Some(kib.split_whitespace().next()?.parse::<u64>().ok()? << 10)
 }
 
-/// The keys as of the last count. That reads all of them, so it goes on in the background, and is not done often.
+/// Builds the section `Keyspace` from the last count of the keys. A count reads all keys, so it runs in the
+/// background, and not often.
 async fn keyspace(connection: &Connection) -> Option<String> {
     let figures = &connection.gateway.statistics;
     let recount = async {
@@ -162,7 +165,7 @@ async fn keyspace(connection: &Connection) -> Option<String> {
 async fn count(connection: &Connection) -> Option<Counted> {
     let started = Instant::now();
     let partitions = connection.own_partitions().await.ok()?;
-    // A loss is for the client's own commands to find.
+    // Count in a new session, so that the client's own commands still find any lost write.
     let keys = scans::count(connection, &User::default(), partitions.clone())
         .await
         .ok()?;

@@ -26,7 +26,7 @@ const EXISTS: Command = Command {
     ..Command::READS
 };
 
-/// What commands have in common that put a value under another name.
+/// The common settings of the commands that put a value under another name.
 const RENAME: Command = Command {
     arity: 3,
     keys: Keys {
@@ -181,7 +181,8 @@ fn rename_if_absent(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop
 }
 
 fn copy(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
-    let (mut may_replace, mut options) = (false, &words[3..]);
+    let mut may_replace = false;
+    let mut options = &words[3..];
     while let [option, rest @ ..] = options {
         options = match (capitals(option).as_str(), rest) {
             ("REPLACE", rest) => {

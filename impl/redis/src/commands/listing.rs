@@ -1,14 +1,15 @@
 //! Which partitions a command without keys covers, if each node has its own slots.
 //!
-//! A client of Redis Cluster sends such a command to each master in turn, which is a *sweep*. Two things can make it miss keys:
+//! A client of Redis Cluster sends such a command to each master in turn, which is a *sweep*. Two things can
+//! make it miss keys:
 //!
-//! - **A partition changes its leader during the sweep.** The former leader then still includes it in scans for a while, and
-//!   so does any master whose scan is slow. So a sweep may return a key twice. The other commands must cover each key once, so
-//!   they fail for a while. Their error is none that libraries retry, because redis-py keeps the answers that it has, and asks
-//!   only the remaining masters again.
-//! - **Its list of masters lacks a node that has become one.** So a node that has lost a partition answers `CLUSTERDOWN` once,
-//!   which makes libraries fetch the list. A new connection does not show how old its client's list is, so the node also tells
-//!   each client address once.
+//! - **A partition changes its leader during the sweep.** The former leader then still includes it in scans
+//!   for a while, and so does any master whose scan is slow. So a sweep may return a key twice. The other
+//!   commands must cover each key once, so they fail for a while. They use an error that libraries do not
+//!   retry, because redis-py keeps the answers that it has, and asks only the remaining masters again.
+//! - **The client's list of masters lacks a node that has become one.** So a node that has lost a partition
+//!   answers `CLUSTERDOWN` once, which makes libraries fetch the list. A new connection does not show how old
+//!   its client's list is, so the node also tells each client address once.
 //!
 //! A node that has restarted or was rebuilt counts as having lost every partition. redis-py 8 repeats a
 //! command after `CLUSTERDOWN`, but redis-py 5 may pass the error on. So may an asyncio client whose pool has
@@ -35,19 +36,19 @@ const SCAN_TIME: Duration = Duration::from_mins(5);
 /// If no master's scan takes longer, even a sweep of ten masters leaves most of [`SCAN_TIME`] to the client's pauses.
 const QUICK_SCAN_TIME: Duration = Duration::from_secs(10);
 
-/// How many client addresses a node remembers. Those that it forgets are told again.
+/// How many client addresses a node remembers. A forgotten address gets `CLUSTERDOWN` again.
 const ADDRESSES_MAX: usize = 65_536;
 
-/// When each client address last got the error.
-pub(crate) type ToldAddresses = Mutex<BTreeMap<IpAddr, Instant>>;
+/// When each client address last got `CLUSTERDOWN` because this node had lost a partition.
+pub(crate) type NotifiedAddresses = Mutex<BTreeMap<IpAddr, Instant>>;
 
-/// What a connection knows of the changes.
+/// The times from which a connection can tell which changes of leader its client may have missed.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Listing {
     pub(super) opened: Instant,
-    /// When the client last got the error.
-    told: Option<Instant>,
-    /// When the connection has last begun a scan, or else was opened.
+    /// When this connection last got `CLUSTERDOWN` because the node had lost a partition.
+    notified: Option<Instant>,
+    /// When the connection last began a scan, or when it was opened if it has begun none.
     scanned: Instant,
 }
 
@@ -55,7 +56,7 @@ impl Listing {
     pub(super) fn new() -> Listing {
         Listing {
             opened: Instant::now(),
-            told: None,
+            notified: None,
             scanned: Instant::now(),
         }
     }
@@ -74,7 +75,8 @@ impl Connection {
         Ok(own)
     }
 
-    /// Has `cover` go through the partitions of a command whose results the client adds up.
+    /// Runs `cover` on this server's partitions, for a command whose results the client adds up over all
+    /// masters. Fails if a change of leader may make the client miss a partition or count it twice.
     pub(super) async fn cover_once<T>(
         &mut self,
         cover: impl AsyncFnOnce(&mut Connection, VecDeque<Partition>) -> Result<T, Failure>,
@@ -82,9 +84,11 @@ impl Connection {
         let own = self.own_partitions().await?;
         self.refuse_after_change(SWEEP_TIME)?;
         self.report_loss()?;
-        let (began, count) = (Instant::now(), own.len().max(1) as u32);
+        let began = Instant::now();
+        let count = own.len().max(1) as u32;
         let result = cover(self, own).await?;
-        // The other masters take about as long for each partition.
+        // Check again, for the time of a whole sweep. The other masters take about as long for each
+        // partition.
         self.refuse_after_change(SWEEP_TIME + began.elapsed() * u32::from(PARTITIONS) / count)?;
         Ok(result)
     }
@@ -106,8 +110,8 @@ impl Connection {
         Ok(Partition::all().filter(is_listed).collect())
     }
 
-    /// Has a slow scan list the partitions that may have moved during its sweep. Their former leaders may have stopped listing
-    /// them by the time that the client asks there.
+    /// Adds to a slow scan the partitions that may have moved during its sweep. Their former leaders may have
+    /// stopped listing them by the time the client asks there.
     pub(super) fn add_moved_partitions(&self, scan: &mut Position) {
         if scan.began.elapsed() <= QUICK_SCAN_TIME {
             return;
@@ -118,13 +122,14 @@ impl Connection {
         scan.partitions.extend(scan.omitted.extract_if(.., has_moved));
     }
 
-    /// The latest of these moments among the node's partitions.
+    /// Returns the latest time that `moment` gives for any of the node's partitions.
     fn latest(&self, moment: fn(LocalLeader) -> Option<Instant>) -> Option<Instant> {
         let leaders = &self.gateway.nodes.as_ref()?.leaders;
         Partition::all().filter_map(|it| moment(leaders.of(it))).max()
     }
 
-    /// Fails if any partition of the node has changed its leader `within` this time. Its former leader may be dead.
+    /// Fails if any partition of the node has changed its leader `within` this time. Changes between other
+    /// nodes count too, because the former leader may be dead.
     fn refuse_after_change(&self, within: Duration) -> Result<(), Failure> {
         match self.latest(|it| it.lost_at.max(it.moved_at)) {
             Some(changed) if changed.elapsed() < within => Err(Failure::error(
@@ -135,23 +140,29 @@ impl Connection {
         }
     }
 
-    /// Fails if the node has lost a partition since the client was last told.
+    /// Fails with `CLUSTERDOWN` if the node has lost a partition since the client was last notified.
     fn report_loss(&mut self) -> Result<(), Failure> {
         let Some(lost) = self.latest(|it| it.lost_at) else {
             return Ok(());
         };
-        let (address, mut told_addresses) = (self.handle.addr.ip(), self.gateway.told_addresses.lock());
-        let by_address = told_addresses
+        let (address, mut notified_addresses) =
+            (self.handle.addr.ip(), self.gateway.notified_addresses.lock());
+        let by_address = notified_addresses
             .get(&address)
-            .map(|told| self.listing.opened.min(*told));
-        if self.listing.told.or(by_address).is_some_and(|told| told >= lost) {
+            .map(|notified| self.listing.opened.min(*notified));
+        if self
+            .listing
+            .notified
+            .or(by_address)
+            .is_some_and(|notified| notified >= lost)
+        {
             return Ok(());
         }
-        if told_addresses.len() >= ADDRESSES_MAX {
-            told_addresses.clear();
+        if notified_addresses.len() >= ADDRESSES_MAX {
+            notified_addresses.clear();
         }
-        told_addresses.insert(address, Instant::now());
-        self.listing.told = Some(Instant::now());
+        notified_addresses.insert(address, Instant::now());
+        self.listing.notified = Some(Instant::now());
         Err(Failure::new(
             Code::Unavailable,
             "the slots of this node have changed, so your list of masters may be old. Nothing was done. Ask for CLUSTER SLOTS, \

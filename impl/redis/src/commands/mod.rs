@@ -32,21 +32,22 @@ use state::Connection;
 use std::pin::Pin;
 use user::User;
 
-/// What a command on keys does. The first word is its name.
+/// The function of a command on keys. The first word is the command's name.
 pub(super) type OnKeys = fn(&mut View<'_>, &[Bytes]) -> Result<Answer, Stop>;
-/// What a command does that concerns only its connection.
+/// The function of a command that concerns only its connection.
 pub(super) type OnConnection = fn(&mut Connection, &[Bytes]) -> Result<Answer, Failure>;
-/// What a command does that asks the cluster in its own way.
+/// The function of a command that sends its own requests to the cluster.
 pub(super) type OnCluster = for<'a> fn(&'a mut Connection, &'a User, &'a [Bytes]) -> AnswerFuture<'a>;
-/// Its answer.
+/// The future answer of an [`OnCluster`] command.
 pub(super) type AnswerFuture<'a> = Pin<Box<dyn Future<Output = Result<Answer, Failure>> + Send + 'a>>;
 
 /// How a command is executed.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Run {
-    /// As one transaction, alone or with others. It need not have keys.
+    /// The command runs as one transaction, alone or with others. It need not have keys.
     Keys(OnKeys),
-    /// The same, but alone it may have keys in several partitions. Then each has its part.
+    /// As `Keys`, but on its own the command may have keys in several partitions. Each partition then
+    /// executes its part.
     EachKey(OnKeys, Combine),
     Connection(OnConnection),
     Cluster(OnCluster),
@@ -65,7 +66,7 @@ pub(super) enum Access {
     Writes,
 }
 
-/// Which words are keys, as Redis describes it. A negative place counts from the end.
+/// Which words of a command are keys, as Redis describes it. A negative position counts from the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Keys {
     pub(super) first: i8,
@@ -95,7 +96,7 @@ impl Keys {
         step: 2,
     };
 
-    /// A script's: the word before them says how many they are.
+    /// The keys of a script: the word before them says how many there are.
     const COUNTED: Keys = Keys {
         first: 3,
         last: 2,
@@ -120,18 +121,18 @@ impl Keys {
     }
 }
 
-/// A command.
+/// The description of a command, and the function that executes it.
 #[derive(Debug)]
 pub(super) struct Command {
     pub(super) name: &'static str,
-    /// What follows the name.
+    /// The syntax of the arguments that follow the name.
     pub(super) syntax: &'static str,
     pub(super) summary: &'static str,
-    /// How many words it has, with its name. If negative, it has at least that many.
+    /// How many words the command has, including its name. A negative number is a minimum.
     pub(super) arity: i8,
     pub(super) keys: Keys,
     pub(super) access: Access,
-    /// Whether it may follow MULTI without being a part of the transaction.
+    /// Whether the command is executed at once after `MULTI`, instead of joining the transaction.
     pub(super) is_never_queued: bool,
     pub(super) run: Run,
 }
@@ -149,14 +150,14 @@ impl Command {
         run: Run::Connection(|_, _| Ok(Answer::OK)),
     };
 
-    /// What commands have in common that read a key.
+    /// The common settings of the commands that read a key.
     const READS: Command = Command {
         keys: Keys::ONE,
         access: Access::Reads,
         ..Command::BASE
     };
 
-    /// What commands have in common that change a key.
+    /// The common settings of the commands that change a key.
     const WRITES: Command = Command {
         keys: Keys::ONE,
         access: Access::Writes,
@@ -174,7 +175,7 @@ impl Command {
         } else {
             words == least
         };
-        // A key without its value would belong to nothing.
+        // In a command that takes pairs, each key must have its value.
         let is_complete = self.keys.step < 2 || (words - 1).is_multiple_of(self.keys.step.into());
         is_enough && is_complete
     }
@@ -200,7 +201,7 @@ pub(super) fn all() -> impl Iterator<Item = &'static Command> {
     GROUPS.iter().flat_map(|(_, commands)| *commands)
 }
 
-/// The command that these words are, if there is one and the number of words is right.
+/// Looks up the command that `words` name. Fails if there is none, or if the number of words is wrong.
 pub(super) fn find(words: &[Bytes]) -> Result<&'static Command, Failure> {
     let name = words.first().map_or(&[][..], |name| name);
     let command = all().find(|command| name.eq_ignore_ascii_case(command.name.as_bytes()));
@@ -245,7 +246,7 @@ fn check_database(number: &Bytes) -> Result<(), Failure> {
     }
 }
 
-/// As much of a client's word as an error repeats.
+/// Shortens and escapes a client's word for an error message.
 fn shown(word: &[u8]) -> String {
     word[..word.len().min(64)].escape_ascii().to_string()
 }

@@ -1,7 +1,7 @@
 //! Patterns of keys: `*` is any text, `?` any byte, `[a-z]` and `[^a-z]` a byte of a class; `\` takes the next
 //! byte as it is.
 
-/// What every key begins with that matches.
+/// Returns the prefix that all keys which match `pattern` share.
 pub(super) fn literal_prefix(pattern: &[u8]) -> &[u8] {
     let special = pattern.iter().position(|byte| b"*?[\\".contains(byte));
     &pattern[..special.unwrap_or(pattern.len())]
@@ -9,9 +9,10 @@ pub(super) fn literal_prefix(pattern: &[u8]) -> &[u8] {
 
 /// Whether the whole `text` matches.
 pub(super) fn matches(pattern: &[u8], text: &[u8]) -> bool {
-    let (mut left, mut rest) = (pattern, text);
-    // After the last `*`: the pattern from there on, and the text that it has not taken yet. Only the last one
-    // ever has to take more, so this ends after `pattern * text` steps.
+    let mut left = pattern;
+    let mut rest = text;
+    // The point to backtrack to: the pattern after the last `*`, and the text that this `*` has not consumed
+    // yet. Only the last `*` ever has to consume more, so the loop ends after `pattern * text` steps.
     let mut star: Option<(&[u8], &[u8])> = None;
     loop {
         match (left, rest) {
@@ -41,7 +42,8 @@ pub(super) fn matches(pattern: &[u8], text: &[u8]) -> bool {
     }
 }
 
-/// Whether the first element of the pattern matches `byte`, and what follows it. `None` at the end.
+/// Returns whether the first element of the pattern matches `byte`, and the rest of the pattern. Returns
+/// `None` if the pattern is empty.
 fn take_one(pattern: &[u8], byte: u8) -> Option<(bool, &[u8])> {
     match pattern {
         [] => None,
@@ -52,7 +54,8 @@ fn take_one(pattern: &[u8], byte: u8) -> Option<(bool, &[u8])> {
     }
 }
 
-/// The same for a class, after its `[`. Without its `]` it goes to the end, as in Redis.
+/// As [`take_one`], for a character class that starts after its `[`. A class without `]` extends to the end
+/// of the pattern, as in Redis.
 fn take_class(class: &[u8], byte: u8) -> (bool, &[u8]) {
     let (is_negated, mut class) = match class {
         [b'^', after @ ..] => (true, after),

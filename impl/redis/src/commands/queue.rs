@@ -8,30 +8,30 @@ use katakv_core::Bytes;
 use katakv_listener::capacity::budget::Share;
 use std::collections::BTreeSet;
 
-/// How many commands a transaction may have, and how many bytes their arguments, without the sources of
-/// scripts. `EXEC` finds out whether their changes fit into a transaction of the store.
+/// The most commands that a transaction may have, and the most bytes of their arguments, not counting the
+/// sources of scripts. `EXEC` finds out whether their changes fit into a transaction of the store.
 const CALLS_MAX: usize = katakv_core::limits::TRANSACTION_PARTS_MAX;
 const ARGUMENT_BYTES_MAX: usize = katakv_core::limits::TRANSACTION_BYTES_MAX;
-/// How much memory they may take, with the sources.
+/// How much memory the queued commands may take, including the sources of scripts.
 const MEMORY_BYTES_MAX: usize = 4 << 20;
 
 /// The commands of a transaction.
 #[derive(Debug, Default)]
 pub(crate) struct Queue {
     pub(crate) calls: Vec<Call>,
-    /// One of them was wrong, so none will be executed.
+    /// Whether a command was refused, so that none will be executed.
     pub(crate) is_invalid: bool,
-    /// What they take.
+    /// The memory that the queued commands take.
     memory: Vec<Share>,
     memory_bytes: usize,
     argument_bytes: usize,
-    /// The sources of its scripts. Calls of the same one share it.
+    /// The sources of the queued scripts. Calls of the same script share its source.
     sources: BTreeSet<Bytes>,
 }
 
 impl Queue {
-    /// Adds a command, which has the memory that it `takes` until the transaction ends. The commands may be
-    /// for so many `partitions`.
+    /// Queues a command. `takes` reserves its memory until the transaction ends. The limits are multiplied by
+    /// `partitions`, the number of partitions that the transaction may span.
     pub(crate) fn push(
         &mut self,
         mut call: Call,

@@ -15,7 +15,7 @@ use katakv_core::{Bytes, decimal};
 use katakv_policy::connection::Observation;
 use std::collections::VecDeque;
 
-/// How many keys SCAN looks at, as in Redis.
+/// How many keys `SCAN` looks at by default, as in Redis.
 const COUNT: u32 = 10;
 
 const FLUSH: Command = Command {
@@ -63,7 +63,9 @@ pub(super) const COMMANDS: &[Command] = &[
 ];
 
 async fn scan(connection: &mut Connection, user: &User, words: &[Bytes]) -> Result<Answer, Failure> {
-    let (mut pattern, mut count, mut has_type) = (Bytes::from("*"), COUNT, true);
+    let mut pattern = Bytes::from("*");
+    let mut count = COUNT;
+    let mut has_type = true;
     let (options, []) = words[2..].as_chunks::<2>() else {
         return Err(Failure::syntax());
     };
@@ -109,7 +111,7 @@ async fn scan(connection: &mut Connection, user: &User, words: &[Bytes]) -> Resu
     ]))
 }
 
-/// A longer pattern would take long for each key.
+/// Fails if `pattern` is longer than a key may be. Matching a longer pattern would take long for each key.
 pub(super) fn check_pattern(pattern: &Bytes) -> Result<(), Failure> {
     match pattern.len() <= KEY_BYTES_MAX {
         true => Ok(()),
@@ -117,11 +119,14 @@ pub(super) fn check_pattern(pattern: &Bytes) -> Result<(), Failure> {
     }
 }
 
-/// The keys that match. Others work in between: this process may be a node.
+/// Returns the keys that match `pattern`. Yields to other tasks in between, because this process may be a
+/// node.
 async fn matching(pattern: &[u8], keys: Vec<Bytes>) -> Vec<Bytes> {
-    /// About a tenth of a millisecond, if each byte of the pattern is compared with each byte of each key.
+    /// How many byte comparisons run between two yields. They take about a tenth of a millisecond, if each
+    /// byte of the pattern is compared with each byte of each key.
     const COMPARISONS_PER_TURN: usize = 64 << 10;
-    let (mut found, mut comparisons) = (Vec::new(), 0);
+    let mut found = Vec::new();
+    let mut comparisons = 0;
     for key in keys {
         comparisons += pattern.len() * key.len();
         if matches(pattern, &key) {
@@ -135,7 +140,7 @@ async fn matching(pattern: &[u8], keys: Vec<Bytes>) -> Vec<Bytes> {
     found
 }
 
-/// The keys of the next page. `position` goes on.
+/// Returns the keys of the next page, and advances `position`.
 async fn page(
     connection: &Connection,
     user: &User,
@@ -147,13 +152,15 @@ async fn page(
     let Some(partition) = position.partitions.front().copied() else {
         return Ok(Vec::new());
     };
-    // A page comes from any replica that has what the session has seen. And a cursor has to name its cluster.
+    // A page comes from any replica that has what the session has seen, so advance the session first if
+    // necessary. That read also binds a new session to the cluster, which a cursor has to name.
     let is_behind =
         user.in_partition(partition).seen.newest < connection.min_read_position(user, partition, None);
     if reads == Reads::Leader || is_behind || user.history().is_none() {
         connection.get(user, partition, None, reads).await?;
     }
-    let (after, at) = (None, EntryId::ZERO);
+    let after = None;
+    let at = EntryId::ZERO;
     let first = user.history().map(|history| Cursor {
         history,
         partition,
@@ -227,7 +234,8 @@ pub(super) async fn count(
     user: &User,
     partitions: VecDeque<Partition>,
 ) -> Result<usize, Failure> {
-    let (mut position, mut count) = (Position::beginning(partitions), 0);
+    let mut position = Position::beginning(partitions);
+    let mut count = 0;
     while !position.partitions.is_empty() {
         count += page(
             connection,
@@ -261,7 +269,7 @@ fn remove_all<'a>(connection: &'a mut Connection, user: &'a User, words: &'a [By
             has_begun = true;
             remove_pages(connection, user, Position::beginning(partitions)).await
         });
-        // An error such as `LOST` says that nothing was done, which is true of its page only.
+        // An error such as `LOST` says that nothing was done, which is true only of the page that has failed.
         flushed.await.map_err(|failure| match has_begun {
             true => failure.followed_by(". The keys of earlier pages may have been removed"),
             false => failure,

@@ -1,4 +1,4 @@
-//! What clients ask about the server before they trust it.
+//! Commands that describe the server, which clients send before they rely on it.
 
 use super::pattern::matches;
 use super::scans::check_pattern;
@@ -12,7 +12,7 @@ use katakv_platform as platform;
 /// The version of Redis whose commands these are. Clients look at it to see what they may send.
 pub(super) const REDIS_VERSION: &str = "7.4.0";
 
-/// What CONFIG GET shows: what `redis-benchmark` and others look for.
+/// The settings that `CONFIG GET` shows, because `redis-benchmark` and other tools look for them.
 const SETTINGS: [(&str, &str); 5] = [
     ("appendfsync", "always"),
     ("appendonly", "yes"),
@@ -64,13 +64,13 @@ pub(super) const COMMANDS: &[Command] = &[
 fn describe(_: &mut Connection, words: &[Bytes]) -> Result<Answer, Failure> {
     let subcommand = words.get(1).map(|word| capitals(word)).unwrap_or_default();
     match (subcommand.as_str(), words.get(2..).unwrap_or_default()) {
-        ("" | "INFO", []) => Ok(Answer::List(all().map(short).collect())),
-        // The same name again and again would make a large answer.
+        ("" | "INFO", []) => Ok(Answer::List(all().map(command_info).collect())),
+        // Limit the number of names, because repeating one name could produce a large answer.
         ("INFO", names) if names.len() <= all().count() => {
             let described = |name: &Bytes| {
                 let name = capitals(name);
                 let command = all().find(|command| command.name == name);
-                command.map_or(Answer::Null, short)
+                command.map_or(Answer::Null, command_info)
             };
             Ok(Answer::List(names.iter().map(described).collect()))
         }
@@ -102,8 +102,8 @@ fn describe(_: &mut Connection, words: &[Bytes]) -> Result<Answer, Failure> {
     }
 }
 
-/// A command as a program needs it: which words are keys, and whether it writes.
-fn short(command: &Command) -> Answer {
+/// Describes a command for `COMMAND INFO`: which words are keys, and whether it writes.
+fn command_info(command: &Command) -> Answer {
     let number = |number: i8| Answer::Integer(number.into());
     let flag = match command.access {
         Access::Reads => "readonly",
@@ -111,9 +111,9 @@ fn short(command: &Command) -> Answer {
         Access::Clients => "loading",
         Access::Anybody => "no_auth",
     };
-    // Categories of access, hints, specifications of keys, subcommands.
+    // Four lists stay empty: the ACL categories, the tips, the key specifications and the subcommands.
     let others = std::iter::repeat_n(Answer::List(Vec::new()), 4);
-    // Clients have to ask `GETKEYS` for those of a script, and of `KATAKV WITH`.
+    // Clients have to ask `GETKEYS` for the keys of a script, and of `KATAKV WITH`.
     let (keys, flags) = match command.is_script() || command.name == "KATAKV" {
         true => (Keys::NONE, vec![flag, "movablekeys"]),
         false => (command.keys, vec![flag]),
@@ -151,7 +151,8 @@ fn settings(_: &mut Connection, words: &[Bytes]) -> Result<Answer, Failure> {
     if capitals(&words[1]) != "GET" {
         return Err(unknown_subcommand(words));
     }
-    // Each is compared with each setting, and nobody else is served until then.
+    // Limit the total length of the patterns: each is compared with each setting, and no other client is
+    // served meanwhile.
     let patterns: Vec<u8> = words[2..]
         .iter()
         .flat_map(|pattern| pattern.iter().copied())

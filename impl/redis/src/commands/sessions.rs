@@ -1,4 +1,4 @@
-//! What Redis has no words for: sessions, lost writes, levels.
+//! The command `KATAKV`, for what Redis lacks: sessions, lost writes and levels.
 
 use super::{Access, AnswerFuture, Command, Run, capitals, unknown_subcommand};
 use crate::answer::Answer;
@@ -98,13 +98,14 @@ fn run<'a>(connection: &'a mut Connection, user: &'a User, words: &'a [Bytes]) -
     })
 }
 
-/// Whether a question about the session's positions must not begin, because of a timeout in this pipeline.
+/// Whether a request about the session's positions must not begin, because of a timeout in this pipeline.
 fn is_too_late(connection: &Connection, user: &User) -> bool {
     connection.has_session_timed_out(user.token())
         || connection.is_unavailable(Access::Reads, user.session().positions())
 }
 
-/// After a timeout in the pipeline, only a merge that asks no replica may begin.
+/// Merges `other` into the user's session. After a timeout in the pipeline, only a merge that asks no replica
+/// may begin.
 async fn merge(connection: &Connection, user: &User, other: &Session) -> Result<Answer, Failure> {
     if is_too_late(connection, user) && user.session().merge(other).is_err() {
         return Err(Failure::not_begun());
@@ -116,7 +117,8 @@ async fn merge(connection: &Connection, user: &User, other: &Session) -> Result<
     Failure::of_parts(lost.into_iter().map(report).collect()).map_or(Ok(Answer::OK), Err)
 }
 
-/// Each lost range is reported once, as with the error LOST.
+/// Waits until the fate of the session's writes is decided, and lists the lost ranges. Each range is reported
+/// once, as with the error `LOST`.
 async fn confirm(connection: &Connection, user: &User) -> Result<Answer, Failure> {
     let mut session = user.session();
     let lost = connection.client_of(user).confirm(&mut session).await?;

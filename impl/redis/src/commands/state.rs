@@ -29,21 +29,21 @@ type SharedPositions = Arc<Mutex<[Positions; PARTITIONS as usize]>>;
 pub(crate) struct Connection {
     pub(crate) gateway: Arc<Gateway>,
     pub(crate) handle: Arc<ConnectionHandle>,
-    /// Its share of the connections that this process may have.
+    /// This connection's slot among those that the process may have.
     pub(crate) place: Arc<Share>,
     /// The address that the client has connected to.
     pub(crate) own_address: SocketAddr,
-    /// The name by which it has asked for this host, with TLS.
+    /// The host name that the client has asked for in its TLS handshake.
     pub(crate) own_name: Option<String>,
     /// Sends requests with the client's access token.
     pub(crate) client: Client,
     pub(crate) access_token: Option<AccessToken>,
-    /// Whether that token has the role `write`, once a node has said so.
+    /// Whether the access token has the role `write`, once a node has said so.
     pub(crate) is_writer: Option<bool>,
-    /// The user of the requests without a token.
+    /// The user of the requests without a session token.
     pub(crate) user: User,
     pub(crate) positions: SharedPositions,
-    /// When its access token was last checked. `None` before it has shown a valid one.
+    /// When the access token was last checked. `None` until the client has shown a valid one.
     pub(crate) token_checked: Option<Instant>,
     pub(crate) protocol: Protocol,
     pub(crate) name: Bytes,
@@ -56,36 +56,40 @@ pub(crate) struct Connection {
     pub(crate) reads_together: usize,
     /// How many writes are tried as one entry: fewer after large values were read for some that did not fit.
     pub(crate) writes_together: usize,
-    /// A pipeline keeps its order only within each partition.
+    /// Whether a pipeline keeps its order only within each partition.
     pub(crate) splits_pipelines: bool,
     /// How many of the next writes get an entry each, because they have failed together.
     pub(crate) one_by_one: usize,
-    /// The last commands have taken long.
+    /// Whether the last commands have taken long.
     pub(crate) has_stalled: bool,
-    /// A request has had a token, so several users may share the connection.
+    /// Whether any request has had a session token, in which case several users may share the connection.
     pub(crate) is_shared: bool,
-    /// `None` unless a command of any session has timed out in this pipeline.
+    /// The timeouts in the current pipeline. `None` unless a command of any session has timed out in it.
     pub(crate) timeouts: Option<Timeouts>,
-    /// The present commands take long, and the client has closed its end, or unread requests may hide that.
+    /// Whether the client may have left: the current commands take long, and the client has closed its end,
+    /// or unread requests may hide that.
     pub(crate) may_have_left: Arc<AtomicBool>,
-    /// The keys that were last read one by one had too many bytes for one reply. The next ones probably do, too.
+    /// Whether the keys that were last read one by one had too many bytes for one reply. The next ones
+    /// probably do, too.
     pub(crate) reads_large_values: Arc<AtomicBool>,
     /// The versions that keys had when they were watched.
     pub(crate) watched: Vec<Condition>,
-    /// A `WATCH` has timed out in this pipeline. The next `EXEC` must fail, whichever token it has.
+    /// Whether a `WATCH` has timed out in this pipeline. The next `EXEC` must then fail, whichever token it
+    /// has.
     pub(crate) has_missed_watch: bool,
-    /// After MULTI: the commands until EXEC.
+    /// The commands that are queued between `MULTI` and `EXEC`. `None` outside of a transaction.
     pub(crate) queue: Option<Queue>,
     /// The memory of the reply.
     pub(crate) reply_memory: Vec<Share>,
     /// Whether the client has yet to read earlier replies.
     pub(crate) has_unread: bool,
-    /// Reads are answered here, even if another node leads the partition.
+    /// Whether this server answers reads even if another node leads the partition.
     pub(crate) reads_anywhere: bool,
     pub(super) listing: Listing,
     /// Counts the beginnings and the ends of commands. So it is odd while one is being executed.
     pub(crate) activity: Arc<AtomicU64>,
-    /// It ends when its answers are sent: the client has sent `QUIT`, or its access token has been revoked.
+    /// Whether the connection ends once its answers are sent, as after `QUIT` or when its access token has
+    /// been revoked.
     pub(crate) quits: bool,
 }
 
@@ -152,10 +156,13 @@ impl Connection {
         }
     }
 
-    /// A copy that can execute commands at the same time. What it reads and writes counts for this connection.
+    /// Returns a copy that can execute commands concurrently. The copy's reads and writes count for this
+    /// connection.
     pub(crate) fn fork(&self) -> Connection {
-        let (gateway, handle) = (Arc::clone(&self.gateway), Arc::clone(&self.handle));
-        let (place, positions) = (Arc::clone(&self.place), Arc::clone(&self.positions));
+        let gateway = Arc::clone(&self.gateway);
+        let handle = Arc::clone(&self.handle);
+        let place = Arc::clone(&self.place);
+        let positions = Arc::clone(&self.positions);
         Connection {
             client: self.client.clone(),
             access_token: self.access_token,
@@ -190,14 +197,15 @@ impl Connection {
         };
     }
 
-    /// The same connection as it was at first.
+    /// Returns this connection in its initial state.
     pub(crate) fn fresh(&self) -> Connection {
-        let (gateway, handle) = (Arc::clone(&self.gateway), Arc::clone(&self.handle));
+        let gateway = Arc::clone(&self.gateway);
+        let handle = Arc::clone(&self.handle);
         Connection::new(gateway, handle, self.own_address, Arc::clone(&self.place))
     }
 
-    /// Whether a new connection would do something else. Libraries connect again in silence, so this one is not closed
-    /// when it is idle.
+    /// Whether a new connection would behave differently from this one. Libraries reconnect silently, so such
+    /// a connection is not closed when it is idle.
     pub(crate) fn has_something_to_lose(&self) -> bool {
         let settings = &self.gateway.settings;
         let has_min_read = || {
@@ -226,7 +234,8 @@ impl Connection {
         Ok(())
     }
 
-    /// A share of the budget for replies, unless it would be empty. It never waits.
+    /// Takes `bytes` from the memory budget for replies, and fails instead of waiting. Returns `None` for 0
+    /// bytes.
     pub(crate) fn memory_for(&self, bytes: usize) -> Result<Option<Share>, Failure> {
         if bytes == 0 {
             return Ok(None);
@@ -240,7 +249,8 @@ impl Connection {
         };
         let memory = memory.ok_or_else(none)?;
         if !self.has_unread {
-            // The client waits for this process, and not the other way round.
+            // Protect the memory from eviction: the client is waiting for this process, and not the other way
+            // round.
             memory.keep();
         }
         Ok(Some(memory))

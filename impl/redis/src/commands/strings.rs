@@ -167,9 +167,12 @@ enum Expiry {
 }
 
 fn set(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
-    let (key, value) = (&words[1], &words[2]);
+    let key = &words[1];
+    let value = &words[2];
     let mut compared = None;
-    let (mut wanted, mut returns_old, mut expiry) = (None, false, None);
+    let mut wanted = None;
+    let mut returns_old = false;
+    let mut expiry = None;
     let mut options = words[3..].iter();
     while let Some(option) = options.next() {
         match capitals(option).as_str() {
@@ -236,7 +239,8 @@ fn set_for(view: &mut View<'_>, words: &[Bytes], unit: &str) -> Result<Answer, S
 
 fn set_all(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
     for [key, value] in words[1..].as_chunks().0 {
-        let (bytes, expires_ms) = (value.clone(), None);
+        let bytes = value.clone();
+        let expires_ms = None;
         view.put(key, Value { bytes, expires_ms });
     }
     Ok(Answer::OK)
@@ -286,7 +290,8 @@ fn get_and_expire(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> 
 
 fn get_range(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
     let place = |word| decimal(word).ok_or_else(Failure::not_an_integer);
-    let (first, last) = (place(&words[2])?, place(&words[3])?);
+    let first = place(&words[2])?;
+    let last = place(&words[3])?;
     let value = view.get(&words[1])?.map(|value| value.bytes).unwrap_or_default();
     let length = value.len() as i64;
     let from_start = |place: i64| {
@@ -297,7 +302,7 @@ fn get_range(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
         }
     };
     let start = from_start(first).clamp(0, length) as usize;
-    // As in Redis, a place before the beginning is the first byte, unless the range is the wrong way round.
+    // As in Redis, an index before the beginning means the first byte, unless the range is reversed.
     let last = if first < 0 && last < first {
         -1
     } else {
@@ -308,7 +313,8 @@ fn get_range(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
 }
 
 fn set_range(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
-    let (offset, part) = (decimal(&words[2]).ok_or_else(Failure::not_an_integer)?, &words[3]);
+    let offset = decimal(&words[2]).ok_or_else(Failure::not_an_integer)?;
+    let part = &words[3];
     let offset = usize::try_from(offset).map_err(|_| Failure::error("offset is out of range"))?;
     let before = view.get(&words[1])?.map(|value| value.bytes).unwrap_or_default();
     if part.is_empty() {

@@ -1,10 +1,10 @@
 //! Which requests of a pipeline may still begin after one has timed out.
 //!
-//! The rest of that session's pipeline fails at once. Other sessions belong to other users, whose requests go on. But
-//! if each of them waited for a timeout of its own, the last write would begin minutes late. So the connection first
-//! asks all partitions whether they serve, and refuses the requests for those that do not. Without a leader, a
-//! follower still serves the reads that need no newer state than it has. No such survey foresees every timeout, so
-//! after a further one all requests fail that are waiting by then.
+//! The rest of that session's pipeline fails at once. Other sessions belong to other users, whose requests go
+//! on. But if each of them waited for a timeout of its own, the last write would begin minutes late. So the
+//! connection first asks all partitions whether they serve, and refuses the requests for those that do not.
+//! Without a leader, a follower still serves the reads that need no newer state than it has. This *survey*
+//! cannot foresee every timeout, so after another timeout all requests fail that are waiting by then.
 
 use super::cluster::PROBE_TIMEOUT;
 use super::state::Connection;
@@ -19,37 +19,41 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The pipeline of a saturated connection never ends. After so many timeouts' time, a failed session may go on anyway.
+/// A failed session may go on after this many times the request timeout, because the pipeline of a saturated
+/// connection never ends.
 const REFUSED_FOR_TIMEOUTS: u32 = 12;
 
 /// What a connection knows from a timeout until the end of that pipeline.
 pub(crate) struct Timeouts {
     /// When the last command has timed out.
     since: Instant,
-    /// Whether all requests have been read that had arrived by then.
+    /// Whether all requests that had arrived by `since` have been read.
     pub(crate) is_drained: bool,
-    /// The tokens whose requests have timed out, or were refused. `None` stands for the requests without one.
+    /// The tokens whose requests have timed out, or were refused. `None` stands for the requests without a
+    /// token.
     tokens: BTreeSet<Option<Name>>,
     /// When the partitions were asked, and what each one serves. `None` until another session has a request.
     survey: Option<(Instant, Vec<Service>)>,
 }
 
-/// The default serves nothing.
+/// Which requests a partition serves, according to the survey. The default serves nothing.
 #[derive(Default)]
 struct Service {
     reads: bool,
-    /// The state of the replica that has answered, if the partition has no leader to bring it further.
+    /// The position of the replica that has answered, if the partition has no leader to advance it.
     reads_up_to: Option<EntryId>,
     writes: bool,
 }
 
 impl Connection {
-    /// Whether one of these answers, which `took` so long, says that its time was up.
+    /// Whether these answers show a timeout: they `took` the whole request timeout, and one has an error that
+    /// a timeout can cause.
     pub(crate) fn is_timeout(&self, took: Duration, answers: &[Answer]) -> bool {
         took >= self.client.timeout() && answers.iter().any(Answer::may_be_timeout)
     }
 
-    /// Records whose time is up. Each of the `answers` is for a request with the token at the same place.
+    /// Records which sessions have timed out. Each of the `answers` belongs to the token at the same index of
+    /// `tokens`.
     pub(crate) fn note_timeouts(&mut self, took: Duration, tokens: &[Option<Bytes>], answers: &[Answer]) {
         if self.is_timeout(took, answers) {
             let (tokens, survey) = self
@@ -78,7 +82,8 @@ impl Connection {
         self.timeouts = None;
     }
 
-    /// Whether the session of `token`, or the connection's, has had a timeout in this pipeline.
+    /// Whether the session of `token` has had a timeout in this pipeline. `None` stands for the connection's
+    /// own session.
     pub(crate) fn has_session_timed_out(&self, token: Option<&Bytes>) -> bool {
         let has_token = |it: &Timeouts| it.tokens.contains(&token.map(|token| Name::of(token)));
         self.timeouts.as_ref().is_some_and(has_token)
@@ -94,7 +99,8 @@ impl Connection {
         if self.timeouts.is_none() {
             return false;
         }
-        // Among several users, only its EXEC shows whose transaction a queued command is.
+        // With several users, only `EXEC` shows whose transaction a queued command is in, so leave the check
+        // to it.
         let is_left_to_exec = self.queue.is_some() && self.is_shared;
         if is_left_to_exec || !matches!(command.access, Access::Reads | Access::Writes) {
             return false;
@@ -132,8 +138,8 @@ impl Connection {
         (partition, seen.max(self.min_read_position(user, partition, key)))
     }
 
-    /// Whether the survey has found that one of these partitions would let such a command time out. Each comes with the
-    /// position that a read would need.
+    /// Whether the survey has found that one of these partitions would let a command with this `access` time
+    /// out. Each partition comes with the position that a read would need.
     pub(crate) fn is_unavailable(
         &self,
         access: Access,

@@ -1,7 +1,7 @@
 //! Which server has which slots, for clients of Redis Cluster.
 //!
-//! A router finds the right node by itself, so it has all slots. Nodes can do the same, or each can have the slots
-//! of the partitions that it leads: then these clients send their commands to the leader at once.
+//! A router finds the right node by itself, so it has all slots. Nodes can do the same, or each can have the
+//! slots of the partitions that it leads: then clients send their commands directly to the leader.
 
 use crate::answer::Answer;
 use crate::commands::state::Connection;
@@ -21,7 +21,7 @@ use std::sync::Arc;
 pub struct RedisNodes {
     /// This node.
     pub own: NodeId,
-    /// By node id.
+    /// The Redis address of each node, indexed by node id.
     pub addresses: Vec<Address>,
     /// What the replicas of this node know of their leaders.
     pub leaders: Arc<LocalLeaders>,
@@ -33,25 +33,25 @@ pub(crate) struct Server {
     pub(crate) id: String,
     pub(crate) host: String,
     pub(crate) port: u16,
-    /// Whether it has answered just now.
+    /// Whether the server has answered just now.
     pub(crate) is_up: bool,
-    /// The last index that it has applied of the shard's partition. 0 if it has not answered, or stands for
-    /// all nodes.
+    /// The last index of the shard's partition that the server has applied. 0 if the server has not answered,
+    /// or stands for all nodes.
     pub(crate) applied: u64,
 }
 
-/// Some slots, and who has them: the leader, then the others.
+/// A range of slots and its servers, with the leader first.
 pub(crate) struct Shard {
     pub(crate) slots: Range<u16>,
     pub(crate) servers: Vec<Server>,
 }
 
 impl RedisNodes {
-    /// Where to send commands for `partition`, if another node leads it.
+    /// Returns the server to which to send commands for `partition`, if another node leads it.
     ///
-    /// A replica names only the leader that it follows, and never one that it merely expects. That leader is in the same
-    /// epoch or a later one, so it cannot send the client back.
-    fn elsewhere(&self, cluster: &Cluster, partition: Partition) -> Option<Server> {
+    /// A replica names only the leader that it follows, and never one that it merely expects. That leader is
+    /// in the same epoch or a later one, so it cannot send the client back.
+    fn remote_leader(&self, cluster: &Cluster, partition: Partition) -> Option<Server> {
         let layout = cluster.known.now();
         let leader = if layout.holds(self.own, partition) {
             self.leaders.of(partition).leader
@@ -69,7 +69,7 @@ impl RedisNodes {
         format!("{:040x}", u64::from(node.0) + 1)
     }
 
-    /// `applied` is `None` if the node has not answered.
+    /// Describes `node` for Redis clients. `applied` is `None` if the node has not answered.
     fn server(&self, cluster: &Cluster, node: NodeId, applied: Option<u64>) -> Option<Server> {
         let layout = cluster.known.now();
         let (host, port) = match layout
@@ -78,7 +78,7 @@ impl RedisNodes {
         {
             Address::Ip(address) => (address.ip().to_string(), address.port()),
             Address::Name(name, port) => (name.clone(), *port),
-            // The configuration rules it out.
+            // The configuration allows no Unix socket here.
             Address::Unix(_) => return None,
         };
         let id = RedisNodes::id(node);
@@ -93,7 +93,8 @@ impl RedisNodes {
 }
 
 impl Connection {
-    /// Sends clients of Redis Cluster to the leader, if each node has its own slots.
+    /// Returns the `MOVED` error that redirects a command to its leader, if each node has its own slots and
+    /// this node does not answer the command itself.
     pub(crate) fn moved(&self, command: &Command, words: &[Bytes]) -> Option<Failure> {
         let nodes = self.gateway.nodes.as_ref()?;
         let mut keys = command.keys.among(words);
@@ -101,8 +102,8 @@ impl Connection {
         let partition = Partition::of_key(first);
         let is_answered_here = (self.reads_anywhere && command.access == Access::Reads)
             || keys.any(|key| Partition::of_key(key) != partition);
-        // Clients expect no brackets around an address of IPv6.
-        let Server { host, port, .. } = nodes.elsewhere(&self.gateway.cluster, partition)?;
+        // Clients expect no brackets around an IPv6 address.
+        let Server { host, port, .. } = nodes.remote_leader(&self.gateway.cluster, partition)?;
         (!is_answered_here)
             .then(|| Failure::new(Code::Moved, format_args!("{} {host}:{port}", slot_of_key(first))))
     }
@@ -117,7 +118,7 @@ impl Connection {
         Ok(Answer::OK)
     }
 
-    /// Whether clients have to follow `MOVED`, in the words of Redis.
+    /// The server's mode in Redis's terms, which tells clients whether they have to follow `MOVED`.
     pub(crate) fn mode(&self) -> &'static str {
         if self.gateway.nodes.is_some() {
             "cluster"
@@ -126,7 +127,7 @@ impl Connection {
         }
     }
 
-    /// How this server is called in Redis Cluster.
+    /// This server's node id in Redis Cluster.
     pub(crate) fn id(&self) -> String {
         let gateway = &self.gateway;
         gateway
@@ -135,13 +136,14 @@ impl Connection {
             .map_or_else(|| gateway.id.clone(), |nodes| RedisNodes::id(nodes.own))
     }
 
-    /// `status` is what the nodes say of themselves, by their ids.
+    /// Returns the slot ranges with their servers. `status` has each node's status, indexed by node id.
     pub(crate) fn shards(&self, status: &[Option<Status>]) -> Vec<Shard> {
         let gateway = &self.gateway;
         let Some(nodes) = &gateway.nodes else {
             let own = Server {
                 id: gateway.id.clone(),
-                // The client will look for it in the certificate.
+                // Prefer the name that the client has asked for, because it will look for this host in the
+                // certificate.
                 host: self
                     .own_name
                     .clone()

@@ -1,4 +1,5 @@
-//! Transactions. The keys of one must be in one partition, unless a setting says otherwise.
+//! The commands of transactions. A transaction's keys must be in one partition, unless `split_transactions`
+//! is set.
 
 use super::{Access, AnswerFuture, Command, Keys, Run};
 use crate::answer::Answer;
@@ -25,7 +26,7 @@ pub(super) const COMMANDS: &[Command] = &[
     Command {
         name: "EXEC",
         summary: "executes the queued commands, all at one moment, unless a watched key has changed",
-        // With more words it still ends the transaction, as in Redis.
+        // Accept further words, so that such an `EXEC` still ends the transaction, as in Redis.
         arity: -1,
         is_never_queued: true,
         run: Run::Cluster(execute),
@@ -110,7 +111,8 @@ fn execute<'a>(connection: &'a mut Connection, user: &'a User, words: &'a [Bytes
             return Err(Failure::not_begun());
         }
         if let Err(failure) = one_partition(keys.into_iter()) {
-            // No part could wait for the conditions of another.
+            // A transaction with watched keys is never split, because no part could wait for the conditions
+            // of another.
             return match (watched.is_empty(), connection.gateway.settings.split_transactions) {
                 (true, true) => connection
                     .execute_by_partition(user, &queue.calls)
@@ -121,7 +123,7 @@ fn execute<'a>(connection: &'a mut Connection, user: &'a User, words: &'a [Bytes
             };
         }
         Ok(connection
-            .execute_atomically(user, queue.calls, watched, Allowance::WHOLE)
+            .execute_atomically(user, queue.calls, watched, Allowance::FULL)
             .await)
     })
 }

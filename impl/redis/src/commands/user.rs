@@ -1,5 +1,6 @@
-//! Who has sent a request, and how the replies of nodes reach [`katakv_policy::connection`], which decides what a user
-//! may see. Every command gets its [`User`], and reports each reply to [`Connection::observe`].
+//! Identifies the user who has sent a request, and passes the replies of nodes to
+//! [`katakv_policy::connection`], which decides what a user may see. Every command gets its [`User`], and
+//! reports each reply to [`Connection::observe`].
 //!
 //! If a connection's first command after a loss is a write, that write succeeds, because the server learns of
 //! the failover only from its reply. So do the writes in the same entry. The next command fails with `LOST`.
@@ -15,7 +16,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// A session: that of one `KATAKV WITH` request, or by default that of a connection. Clones are the same user.
+/// The owner of a session: one `KATAKV WITH` request, or by default a connection. Clones are the same user.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct User(Arc<Shared>);
 
@@ -60,7 +61,7 @@ impl User {
         self.0.session.lock().clone()
     }
 
-    /// Goes on with what such a `copy` has seen of `partition`.
+    /// Adopts what a `copy` from [`User::session`] has seen of `partition`.
     pub(crate) fn take_over(&self, partition: Partition, copy: &Session) {
         self.0.session.lock().take_over(partition, copy);
     }
@@ -69,12 +70,12 @@ impl User {
         self.0.session.lock().history()
     }
 
-    /// Binds a new session to `history`. The caller knows that the session is of no other one.
+    /// Binds a new session to `history`. The caller knows that the session belongs to no other history.
     pub(crate) fn bind_cluster(&self, history: HistoryId) {
         let _ = self.0.session.lock().bind_cluster(history);
     }
 
-    /// This user as the rules see it.
+    /// Returns this user's state in `partition`, in the form that [`katakv_policy::connection`] takes.
     pub(crate) fn in_partition(&self, partition: Partition) -> rules::User {
         rules::User {
             identity: self.0.identity,
@@ -84,7 +85,8 @@ impl User {
 
     /// The answer to a request with a token: the command's `reply` and the new token.
     pub(crate) fn answer(&self, reply: Answer) -> Answer {
-        // A command with keys in several partitions may have written some of them.
+        // Return a bare `BADTOKEN` only if nothing was written. A command with keys in several partitions may
+        // have written some of them.
         let has_written = self.0.has_written.load(Ordering::Relaxed);
         if !has_written && matches!(&reply, Answer::Failed(failure) if failure.is_bad_token()) {
             return reply;
@@ -108,7 +110,8 @@ impl Connection {
         }
     }
 
-    /// What to answer if an operation failed. The user learns of a loss once: the session goes on without what is lost.
+    /// Converts the `error` of an operation into the failure for `user`. A loss is reported once: the session
+    /// then goes on without the lost writes.
     pub(crate) fn failed(&self, user: &User, error: Error) -> Failure {
         if let Error::Lost { partition, range } = error {
             self.observe(user, partition, Observation::Lost(range));
@@ -126,12 +129,14 @@ impl Connection {
         Correct.min_read_position(&self.positions(partition), &user.in_partition(partition), key)
     }
 
-    /// Take this lock before that of a user's session, never after it.
+    /// Locks the connection's positions in `partition`. Take this lock before that of a user's session, never
+    /// after it.
     pub(crate) fn positions(&self, partition: Partition) -> MappedMutexGuard<'_, Positions> {
         MutexGuard::map(self.positions.lock(), |all| &mut all[usize::from(partition.0)])
     }
 
-    /// The client for the requests of `user`. A token may name a position that this cluster has never had.
+    /// Returns the client for the requests of `user`. For a user with a token it checks positions, because a
+    /// token may name one that this cluster has never had.
     pub(crate) fn client_of(&self, user: &User) -> Cow<'_, Client> {
         match user.token() {
             Some(_) => Cow::Owned(self.client.checking_positions()),
@@ -139,7 +144,8 @@ impl Connection {
         }
     }
 
-    /// Fails if the positions of this connection or of `user` are of a cluster that has been made anew since.
+    /// Fails if the positions of this connection or of `user` are from a cluster that has been recreated
+    /// since.
     pub(crate) fn check_history(&self, user: &User) -> Result<(), Error> {
         for own in [user, &self.user].into_iter().filter_map(User::history) {
             self.gateway
@@ -150,10 +156,11 @@ impl Connection {
         Ok(())
     }
 
-    /// Ends the connection after a failure, if the cluster was made anew since it began. All its commands would fail, and a
-    /// pool replaces only a connection that is closed.
+    /// Ends the connection after a failure, if the cluster has been recreated since the connection began. All
+    /// its commands would fail, and a pool replaces only a connection that is closed.
     pub(crate) fn end_if_of_earlier_cluster(&mut self, answers: &[Answer]) {
-        // Requests with tokens leave positions in the connection, too.
+        // Requests with tokens also leave positions in the connection, so bind its own session to the cluster
+        // too.
         if self.is_shared && self.user.history().is_none() {
             self.gateway
                 .cluster

@@ -1,4 +1,4 @@
-//! Which command a request is, and how it is executed.
+//! Finds the command of each request, and chooses how to execute it.
 
 use super::Connection;
 use crate::answer::Answer;
@@ -11,12 +11,14 @@ use katakv_core::{Bytes, PARTITIONS};
 use std::collections::VecDeque;
 
 impl Connection {
-    /// Answers the first requests: those on keys of one partition each, or one other.
+    /// Answers the first requests: either a run of commands that each have keys of one partition, or one
+    /// other command.
     pub(super) async fn answer_first(&mut self, requests: &mut VecDeque<Request>) -> Vec<Answer> {
         // Send all reads of these commands to one replica. A command must see one state, so with answers from
         // two replicas at different log indexes it would have to read keys again.
         self.client.pin_reads();
-        let (mut calls, mut used) = (Vec::new(), Vec::new());
+        let mut calls = Vec::new();
+        let mut used = Vec::new();
         while let Some(Request { mut words, memory }) = requests.pop_front() {
             if words.is_empty() {
                 continue;
@@ -102,7 +104,7 @@ impl Connection {
         self.moved(command, words).map_or(Ok(command), Err)
     }
 
-    /// Executes a command after all those before it.
+    /// Executes a command after all earlier ones have ended, or queues it if a transaction is open.
     pub(super) async fn execute_next(
         &mut self,
         user: &User,
@@ -136,7 +138,7 @@ impl Connection {
         }
     }
 
-    /// The transaction that is being queued will not be executed.
+    /// Marks the open transaction, if any, so that it will not be executed.
     pub(super) fn invalidate_transaction(&mut self) {
         if let Some(queue) = &mut self.queue {
             queue.is_invalid = true;

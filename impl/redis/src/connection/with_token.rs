@@ -1,7 +1,7 @@
-//! `KATAKV WITH token command ...`, if the command is not executed together with its neighbours.
+//! Executes `KATAKV WITH token command ...`, if the command does not run together with its neighbours.
 //!
-//! The answer is a pair: the command's reply, which may be an error such as `LOST`, and the new token. A request
-//! that cannot begin gets a plain error instead, so that client libraries see `MOVED` and `NOAUTH`.
+//! The answer is a pair: the command's reply, which may be an error such as `LOST`, and the new token. A
+//! request that cannot begin gets a plain error instead, so that client libraries see `MOVED` and `NOAUTH`.
 
 use super::Connection;
 use crate::answer::Answer;

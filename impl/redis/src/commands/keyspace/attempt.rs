@@ -1,5 +1,5 @@
-//! One attempt to execute jobs as one entry: read what they need and run them, then write their changes on condition
-//! that nothing has changed which they have seen.
+//! One attempt to execute jobs as one entry. It reads what the jobs need and runs them. Then it writes their
+//! changes, on condition that nothing they have seen has changed.
 
 use super::jobs::{self, Job, Plan};
 use super::moment::Moment;
@@ -17,19 +17,20 @@ use std::mem;
 use std::sync::Arc;
 use tokio::time::Instant;
 
-/// How many keys are read for a script. It may see as many as a transaction, and looks ahead for some that it
-/// does not need.
+/// How many keys are read for a script at most. A script may see as many keys as a transaction can have, and
+/// its look-ahead reads some that it does not need.
 const SCRIPT_KEYS_MAX: usize = 2 * TRANSACTION_PARTS_MAX;
 
-/// After so many rounds of reads, a client that may write has an entry confirm what it has read. Others go on until
-/// their time is up.
+/// After this many rounds of reads, a client with the role `write` confirms its reads with a log entry. Other
+/// clients keep reading until their time is up.
 const ROUNDS_BEFORE_ENTRY: usize = 32;
 
-/// An attempt that has changed nothing so far.
+/// An attempt whose jobs have run, but whose changes are not written yet.
 pub(super) struct Prepared {
-    /// Its transaction is empty if the answers are true without an entry.
+    /// The answers and the changes. The transaction is empty if the answers are valid without an entry.
     pub(super) plan: Plan,
-    /// Without the bytes of the values, which were so many.
+    /// The keys that were read, without the bytes of their values. `read_bytes` is the total size of those
+    /// values.
     pub(super) known: BTreeMap<Bytes, Known>,
     pub(super) read_bytes: usize,
 }
@@ -44,7 +45,7 @@ impl Prepared {
         }
     }
 
-    /// The memory that these of its answers keep. They share the values that were read.
+    /// The memory that these `answers` of the attempt keep. The answers share the values that were read.
     pub(super) fn memory_of(&self, answers: &[(Answer, usize)]) -> usize {
         let whole: usize = answers
             .iter()
@@ -55,12 +56,12 @@ impl Prepared {
     }
 }
 
-/// An entry that is acknowledged. The caller reports it for each user who has a part in it.
+/// An acknowledged entry. The caller reports it to [`Connection::observe`] for each user who has a job in it.
 #[derive(Debug)]
 pub(super) struct Written {
     pub(super) partition: Partition,
     pub(super) at: EntryId,
-    /// Its keys, unless it is committed.
+    /// The entry's keys, or `None` if the entry is committed.
     pub(super) uncommitted: Option<Vec<Name>>,
 }
 
@@ -73,21 +74,23 @@ impl Written {
     }
 }
 
-/// How an attempt has ended. Only the first one can have changed anything.
+/// How an attempt has ended. Only `Answered` can have changed anything.
 #[derive(Debug)]
 pub(super) enum Outcome {
-    /// The answers of the first jobs. If nobody knows what became of the entry, they say so.
+    /// The answers of the first jobs, and their entry if they have one. If the entry's outcome is unknown,
+    /// the answers say so.
     Answered(Vec<Answer>, Option<Written>),
     /// Somebody else has changed this key since it was read.
     Conflict(Bytes),
-    /// It has tried to do without reading, and cannot.
+    /// The attempt has tried to do without reading, and must be repeated with reads.
     MustRead,
-    /// The cause may be one of the jobs, or one of their connections.
+    /// The attempt has failed. The cause may be one of the jobs, or one of their connections.
     Failed(Failure),
 }
 
 impl Connection {
-    /// Reads what the jobs need, and runs them. Unless it `must_read`, it leaves to the replicas what they can decide.
+    /// Reads what the jobs need, and runs them. Unless `must_read` is set, decisions that the replicas can
+    /// make are left to them, which saves the reads.
     pub(super) async fn prepare(
         &mut self,
         user: &User,
@@ -100,17 +103,20 @@ impl Connection {
         }
         let deadline = Instant::now() + self.client.timeout();
         let calls = || jobs.iter().flat_map(|job| &job.calls);
-        let (has_script, watched) = (jobs.iter().any(|job| job.has_script()), &jobs[0].watched);
+        let has_script = jobs.iter().any(|job| job.has_script());
+        let watched = &jobs[0].watched;
         let is_one_command = calls().count() == 1 && !has_script;
         let is_alone = is_one_command && watched.is_empty() && !must_read;
         let may_write = jobs.iter().any(|job| job.may_write());
-        // What decides about a write has to be true now, and not only for this session.
+        // Reads that decide about a write go to the leader: they must be current, and not merely new enough
+        // for this session.
         let reads = if may_write { Reads::Leader } else { self.reads };
-        // A script does not begin before it has its keys.
+        // A script's declared keys are read before it first runs.
         let scripts = calls().filter(|call| call.command.is_script());
         let keys = scripts.flat_map(|call| call.keys());
         let mut missing = Vec::from_iter(keys.map(|key| (key.clone(), Detail::Value)));
-        // Without changes or watched keys, reads can show that what a command has seen was true at one moment.
+        // Without changes or watched keys, further reads can prove that a command has seen one state, so no
+        // entry is needed.
         let only_reads = (has_script || is_one_command) && !may_write && watched.is_empty();
         let mut moment = only_reads.then(|| Moment::new(user, reads, deadline));
         let mut plan = loop {
@@ -123,7 +129,8 @@ impl Connection {
             }
             let now_ms = self.gateway.now_ms();
             let ran = if has_script {
-                let (jobs, known) = (jobs.to_vec(), known.clone());
+                let jobs = jobs.to_vec();
+                let known = known.clone();
                 let run = move || jobs::run(&jobs, &known, is_alone, now_ms);
                 self.gateway
                     .script_threads
@@ -149,7 +156,8 @@ impl Connection {
                 Err(Stop::Failed(failure)) => return Err(failure),
             }
         };
-        // Several reads without changes need an entry, which shows that they were true at one moment.
+        // One read without changes needs no entry. Several do, because the entry proves that they were true
+        // at one moment.
         let Transaction { conditions, ops } = &mut plan.transaction;
         if ops.is_empty() && watched.is_empty() && conditions.len() <= 1 {
             conditions.clear();
@@ -164,7 +172,8 @@ impl Connection {
         Ok(Prepared::new(plan, known))
     }
 
-    /// Returns `false` if an entry has to confirm that `keys` were as they are known.
+    /// Tries to prove by reading that the `known` values of `keys` are from one state. Returns `false` if a
+    /// log entry has to confirm that instead.
     async fn find_moment(
         &mut self,
         moment: &mut Moment<'_>,
@@ -183,7 +192,7 @@ impl Connection {
         }
     }
 
-    /// Makes the changes that were prepared for these jobs.
+    /// Writes the changes that were prepared for these jobs, as one transaction.
     pub(super) async fn commit(
         &self,
         user: &User,
@@ -209,7 +218,8 @@ impl Connection {
         }
         match result {
             Ok(response) => {
-                let (at, uncommitted) = (response.at, keys.filter(|_| response.copies == 1));
+                let at = response.at;
+                let uncommitted = keys.filter(|_| response.copies == 1);
                 self.gateway
                     .batchers
                     .note_entry(partition, at, self.gateway.now_ms());
@@ -230,7 +240,8 @@ impl Connection {
             {
                 Outcome::Conflict(failed.key.clone())
             }
-            // A key was taken to be absent, or the replicas cannot add. Its value says what each job is answered.
+            // A key was wrongly assumed to be absent, or the replicas cannot compute the addition. Each job's
+            // answer then depends on the value, so it has to be read.
             Err(
                 Error::Conflict { at, .. }
                 | Error::TooLong { at, .. }
@@ -250,8 +261,8 @@ impl Connection {
     }
 }
 
-/// Puts the watched keys before the other conditions, so that each key has one. `false` if one has been seen
-/// to have changed.
+/// Puts the `watched` conditions before the other `conditions`, and keeps one condition for each key. Returns
+/// `false` if the jobs have seen that a watched key has changed.
 fn add_watched(conditions: &mut Vec<Condition>, watched: &[Condition]) -> bool {
     let version = |watched: &Condition| watched.version.filter(|id| Absence::of(*id).is_none());
     let versions = BTreeMap::from_iter(watched.iter().map(|watched| (&watched.key, version(watched))));

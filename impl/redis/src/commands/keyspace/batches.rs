@@ -1,5 +1,5 @@
-//! Commands that have come together. They are executed in their order, as far as anybody can tell. Changes of one
-//! partition that follow each other go into its log together, and reads do not wait for each other.
+//! Executes commands that have arrived together. As far as any client can tell, they run in order.
+//! Consecutive changes to one partition share a log entry, and reads do not wait for each other.
 
 use super::jobs::{Job, Kind};
 use super::{Call, Connection};
@@ -20,7 +20,7 @@ use tokio::time::Instant;
 /// For how long a connection goes on with a pipeline before it makes sure that its client is still there.
 pub(crate) const SILENCE_MAX: Duration = Duration::from_millis(500);
 
-/// Commands by partition, in their order, each with the place of its answer.
+/// Commands grouped by partition, in order, each with the position of its answer.
 #[derive(Debug, Default)]
 pub(crate) struct Batches(BTreeMap<Partition, (Vec<usize>, Vec<Call>)>);
 
@@ -32,22 +32,26 @@ impl Batches {
     }
 }
 
-/// What some calls belong to.
+/// Where a list of calls comes from, which decides whether a stopping server must finish it.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Whole {
-    /// A server that stops may leave out the last calls.
+pub(super) enum CallSource {
+    /// The calls are a pipeline. A stopping server may leave out the last ones.
     Pipeline,
-    /// One command, which has begun. So a server that stops executes all its parts.
+    /// The calls are the parts of one command that has begun, so a stopping server executes all of them.
     Command,
 }
 
 impl Connection {
-    /// Executes commands that have keys, each of one partition. If that takes long, or the server stops, the
-    /// last ones stay in `calls`.
+    /// Executes commands that each have keys of one partition, and returns their answers. If that takes long,
+    /// or the server stops, the remaining commands stay in `calls`.
     pub(crate) async fn execute_pipeline(&mut self, calls: &mut Vec<Call>) -> Vec<Answer> {
         if !self.splits_pipelines {
             let answers = self
-                .execute_in_order(calls, SILENCE_MAX.min(self.client.timeout()), Whole::Pipeline)
+                .execute_in_order(
+                    calls,
+                    SILENCE_MAX.min(self.client.timeout()),
+                    CallSource::Pipeline,
+                )
                 .await;
             calls.drain(..answers.len());
             return answers;
@@ -56,23 +60,24 @@ impl Connection {
         for (place, call) in calls.drain(..).enumerate() {
             batches.push(call.partition().expect("it has a key"), place, call);
         }
-        self.execute_batches(batches, Whole::Pipeline).await
+        self.execute_batches(batches, CallSource::Pipeline).await
     }
 
-    /// Executes the commands of all partitions at the same time. Returns their answers in the order of their places.
+    /// Executes the commands of all partitions concurrently. Returns the answers in the order of their
+    /// positions.
     pub(super) async fn execute_batches(
         &mut self,
         Batches(mut batches): Batches,
-        whole: Whole,
+        source: CallSource,
     ) -> Vec<Answer> {
         if batches.len() == 1
             && let Some((_, (_, calls))) = batches.pop_first()
         {
-            return self.execute_batch(&calls, whole).await;
+            return self.execute_batch(&calls, source).await;
         }
         let execute = |mut fork: Connection, (places, calls): (Vec<usize>, Vec<Call>)| async move {
             (
-                places.into_iter().zip(fork.execute_batch(&calls, whole).await),
+                places.into_iter().zip(fork.execute_batch(&calls, source).await),
                 fork,
             )
         };
@@ -86,13 +91,14 @@ impl Connection {
 
     /// Answers all commands of one partition. Those that a stopping server leaves out get an error, because
     /// later commands of other partitions may have been executed, and answers come in order.
-    async fn execute_batch(&mut self, calls: &[Call], whole: Whole) -> Vec<Answer> {
-        let mut answers = self.execute_in_order(calls, Duration::MAX, whole).await;
+    async fn execute_batch(&mut self, calls: &[Call], source: CallSource) -> Vec<Answer> {
+        let mut answers = self.execute_in_order(calls, Duration::MAX, source).await;
         answers.resize_with(calls.len(), || Answer::Failed(Failure::not_begun()));
         answers
     }
 
-    /// Does the work of several partitions at the same time, each in a fork. Returns the results in the same order.
+    /// Runs the work of several partitions concurrently, each in a fork of this connection. Returns the
+    /// results in the order of `work`.
     pub(super) async fn in_forks<W, T: Send + 'static, F>(
         &mut self,
         work: impl IntoIterator<Item = W>,
@@ -103,7 +109,7 @@ impl Connection {
     {
         let mut running = JoinSet::new();
         for (place, work) in work.into_iter().enumerate() {
-            // The future is large, and spawning would copy it several times.
+            // Box the future, because it is large and spawning would copy it several times.
             let executing = Box::pin(execute(self.fork(), work));
             running.spawn(async move { (place, executing.await) });
         }
@@ -115,16 +121,17 @@ impl Connection {
         results
     }
 
-    /// Answers the first commands: those that it gets to `within` this time.
+    /// Executes `calls` in order until the time `within` has passed, and returns the answers so far.
     pub(super) async fn execute_in_order(
         &mut self,
         calls: &[Call],
         within: Duration,
-        whole: Whole,
+        source: CallSource,
     ) -> Vec<Answer> {
-        let (mut answers, began) = (Vec::with_capacity(calls.len()), Instant::now());
+        let mut answers = Vec::with_capacity(calls.len());
+        let began = Instant::now();
         while let left @ [next, ..] = &calls[answers.len()..] {
-            if whole == Whole::Pipeline && self.gateway.is_grace_over() {
+            if source == CallSource::Pipeline && self.gateway.is_grace_over() {
                 break;
             }
             match left.iter().take_while(|call| call.reads_one_key()).count() {
@@ -153,8 +160,9 @@ impl Connection {
             }
             let is_abandoned = took >= self.client.timeout() && self.may_have_left.load(Ordering::Relaxed);
             if is_abandoned || self.is_timeout(took, &answers) {
-                // The rest is for the same partition, whose followers may still answer the reads of other users.
-                let may_read = whole == Whole::Pipeline
+                // After a timeout, the following calls fail without beginning. But they are for the same
+                // partition, whose followers may still answer the session reads of other users.
+                let may_read = source == CallSource::Pipeline
                     && self.reads == Reads::Session
                     && took < 2 * self.client.timeout();
                 let is_late =
@@ -166,8 +174,9 @@ impl Connection {
         answers
     }
 
-    /// The entry of these `calls` may be of a later epoch than an earlier write of a session, which may be lost. A read among
-    /// them was answered from that entry. On its own it would have checked the earlier write, so it does that now.
+    /// Checks for lost writes on behalf of the reads among `calls`, which were answered from a shared entry.
+    /// That entry may be of a later epoch than a session's earlier write, which may be lost. A read on its
+    /// own would have checked that write, so such a read is now repeated on its own.
     async fn report_losses(&mut self, calls: &[Call], answers: &mut [Answer]) {
         let mut timeout = None;
         for (read, answer) in calls.iter().zip(answers) {
@@ -187,16 +196,19 @@ impl Connection {
     }
 }
 
-/// The first commands that may share an entry: writes to one partition, and reads of a key that these name.
+/// Returns jobs for the first calls that may share an entry: writes to one partition, and reads of keys that
+/// those writes name.
 pub(super) fn first_jobs(calls: &[Call], level: AckLevel, now_ms: u64) -> Vec<Arc<Job>> {
-    let (mut jobs, partition) = (Vec::<Arc<Job>>::new(), calls[0].partition());
+    let mut jobs = Vec::<Arc<Job>>::new();
+    let partition = calls[0].partition();
     for call in calls.iter().take_while(|call| call.partition() == partition) {
         let is_named = |key| jobs.iter().any(|job| job.keys().next() == Some(key));
         if call.command.access != Access::Writes && !call.keys().all(is_named) {
             break;
         }
         let job = Job::command(call.clone(), now_ms);
-        // At this level a blind write needs no majority, and any other does.
+        // At level `leader`, blind writes do not share an entry with other writes, because only the others
+        // need a majority.
         let differs = |first: &Arc<Job>| (first.kind == Kind::Blind) != (job.kind == Kind::Blind);
         if level == AckLevel::Leader && jobs.first().is_some_and(differs) {
             break;

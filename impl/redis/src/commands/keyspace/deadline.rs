@@ -1,4 +1,5 @@
-//! For how long a job may still begin. Its client may give up and write the same key anew, so it must not begin late.
+//! Limits how long a job may still begin. A job must not begin late, because its client may have given up and
+//! written the same key again.
 
 use super::Connection;
 use crate::failure::{Code, Failure};
@@ -12,7 +13,7 @@ const CONTENDED_TIMEOUTS: u32 = 4;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Deadline {
     since: Instant,
-    /// The partition has answered the last attempt, so only other clients are in the way.
+    /// Whether the partition has answered the last attempt, so that only other clients are in the way.
     pub(crate) is_contended: bool,
 }
 
@@ -41,10 +42,11 @@ impl Deadline {
         }
     }
 
-    /// The connection's client, which gives up at about the deadline. It has at least a fifth of its timeout: a write
-    /// that is given up at once has an unknown outcome.
+    /// Returns the connection's client, with a timeout that ends at about the deadline. It keeps at least a
+    /// fifth of the usual timeout, because a write that is given up at once has an unknown outcome.
     pub(crate) fn client(self, of: &Connection) -> Client {
-        let (left, fifth) = (self.end(of) - Instant::now(), of.client.timeout() / 5);
+        let left = self.end(of) - Instant::now();
+        let fifth = of.client.timeout() / 5;
         match left < 4 * fifth {
             true => of.client.with_timeout(left.max(fifth)),
             false => of.client.clone(),

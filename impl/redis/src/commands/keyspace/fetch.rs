@@ -14,8 +14,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-/// How long each replica may wait to reach the minimum read position. One has just answered from an older
-/// state, and on a shared connection every user would wait for it in turn.
+/// How long each replica may wait to reach the minimum read position. The wait is short, because one replica
+/// has just answered from an older state, and on a shared connection every user would wait for it in turn.
 const MIN_READ_WAIT: Duration = Duration::from_millis(5);
 
 /// A key, how much is needed of it, and who reads it.
@@ -32,8 +32,8 @@ pub(super) struct Read {
 }
 
 impl Connection {
-    /// Reads the keys at the same time, and returns the reads in the same order.
-    pub(super) async fn read_apart(&self, keys: Vec<Wanted<'_>>, reads: Reads) -> Vec<Read> {
+    /// Reads the keys concurrently, and returns the reads in the order of `keys`.
+    pub(super) async fn read_concurrently(&self, keys: Vec<Wanted<'_>>, reads: Reads) -> Vec<Read> {
         let partitions = Vec::from_iter(keys.iter().map(|((key, _), _)| Partition::of_key(key)));
         let mut places = Vec::from_iter(0..keys.len());
         places.sort_by_key(|place| partitions[*place]);
@@ -158,7 +158,8 @@ impl Connection {
         Ok(found)
     }
 
-    /// A value that is kept takes memory as soon as it is there.
+    /// Converts a response into a [`Known`] key. If `detail` keeps the value, its bytes are charged to the
+    /// memory budget for replies at once.
     pub(super) fn keep(&self, found: GetResponse, detail: Detail) -> Result<Known, Failure> {
         if detail == Detail::Outline {
             let mut known = Known::new(found, None);

@@ -15,10 +15,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// No further job joins an entry once its scripts have run for so long, or its jobs have made so many bytes.
+/// No further job joins an entry once its scripts have run for `ENTRY_TIME`, or its jobs have produced
+/// `ENTRY_BYTES`.
 const ENTRY_TIME: Duration = Duration::from_millis(10);
 const ENTRY_BYTES: usize = 4 << 20;
-/// How much the answers of one job may hold of the values that it has made.
+/// How many bytes the answers of one job may hold of the values that the job has produced.
 const HELD_BYTES_MAX: usize = 32 << 20;
 
 #[derive(Debug)]
@@ -27,31 +28,32 @@ pub(super) struct Job {
     pub(super) calls: Vec<Call>,
     pub(super) watched: Vec<Condition>,
     pub(super) kind: Kind,
-    /// Its answer is a list.
+    /// Whether the job is a transaction, whose answer is a list.
     is_transaction: bool,
     allowance: Allowance,
-    /// For each of its scripts. However often that runs, it draws the same numbers, and so needs the same
-    /// keys.
+    /// The random seed of each of the job's scripts. With a fixed seed, a script that runs again draws the
+    /// same numbers, and so needs the same keys.
     seeds: Vec<u64>,
-    /// Its scripts have taken all the time of an entry. Jobs before it would share its many conflicts.
+    /// Whether the job's scripts have used up all the time of an entry. A slow job starts its own entry,
+    /// because the jobs before it would share its many conflicts.
     pub(super) is_slow: AtomicBool,
 }
 
 /// How a job depends on what is stored.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// Not at all, as `SET`.
+    /// The job does not depend on stored values, as with `SET`.
     Blind,
-    /// It is this increment or extension, which the replicas can compute. Then it needs no condition.
+    /// The job is this increment or extension. The replicas can compute it, so it needs no condition.
     Adds(Op),
-    /// It has to read first.
+    /// The job has to read first.
     Conditional,
 }
 
-/// What the first jobs of a list do.
+/// The answers and the changes of the first jobs of a list.
 #[derive(Debug, Default)]
 pub(super) struct Plan {
-    /// For each of them its answer, and how many bytes that holds beside the values that were read.
+    /// Each job's answer, and how many bytes that answer holds besides the values that were read.
     pub(super) answers: Vec<(Answer, usize)>,
     pub(super) transaction: Transaction,
 }
@@ -60,13 +62,7 @@ impl Job {
     pub(super) fn command(call: Call, now_ms: u64) -> Job {
         Job {
             is_transaction: false,
-            ..Job::transaction(
-                call.user.clone(),
-                vec![call],
-                Vec::new(),
-                Allowance::WHOLE,
-                now_ms,
-            )
+            ..Job::transaction(call.user.clone(), vec![call], Vec::new(), Allowance::FULL, now_ms)
         }
     }
 
@@ -113,12 +109,12 @@ impl Job {
             .any(|call| call.command.access == Access::Writes)
     }
 
-    /// Whether a change of `key` would make it run again even in an entry of its own.
+    /// Whether a change of `key` would make this job run again even if it had an entry of its own.
     pub(super) fn depends_on(&self, key: &Bytes) -> bool {
         self.kind == Kind::Conditional && self.keys().any(|own| own == key)
     }
 
-    /// Its answer, from those of its commands.
+    /// Combines the answers of the job's commands into the job's answer.
     pub(super) fn answer(&self, mut answers: Vec<Answer>) -> Answer {
         match self.is_transaction {
             true => Answer::List(answers),
@@ -128,8 +124,10 @@ impl Job {
 
     fn run(&self, view: &mut View<'_>) -> Result<(Answer, usize), Stop> {
         view.allowance = self.allowance;
-        let (mut answers, mut missing) = (Vec::with_capacity(self.calls.len()), Vec::new());
-        let (mut held, mut counted) = (0, view.made_bytes);
+        let mut answers = Vec::with_capacity(self.calls.len());
+        let mut missing = Vec::new();
+        let mut held = 0;
+        let mut counted = view.made_bytes;
         let mut seeds = self.seeds.iter();
         for call in &self.calls {
             if !view.fits() || held > HELD_BYTES_MAX {
@@ -146,7 +144,8 @@ impl Job {
                 Ok(answer) => answer,
                 // As in Redis, the other commands of a transaction are executed.
                 Err(Stop::Failed(failure)) => Answer::Failed(failure),
-                // The others say what they need, so that all is read together.
+                // Go on, so that the other commands report their missing keys too, and all keys are read
+                // together.
                 Err(Stop::Missing(keys)) => {
                     missing.extend(keys);
                     continue;
@@ -175,8 +174,11 @@ pub(super) fn run(
     is_alone: bool,
     now_ms: u64,
 ) -> Result<Plan, Stop> {
-    let (mut view, began) = (View::new(known, is_alone, now_ms), Instant::now());
-    let (mut answers, mut missing, mut held) = (Vec::new(), Vec::new(), 0);
+    let mut view = View::new(known, is_alone, now_ms);
+    let began = Instant::now();
+    let mut answers = Vec::new();
+    let mut missing = Vec::new();
+    let mut held = 0;
     for (place, job) in jobs.iter().enumerate() {
         if place > 0 && job.is_slow.load(Ordering::Relaxed) {
             break;
@@ -187,7 +189,7 @@ pub(super) fn run(
             Ordering::Relaxed,
         );
         if place > 0 && view.has_overflowed {
-            // It may fit into an entry of its own.
+            // Leave this job out. It may fit into an entry of its own.
             return run(&jobs[..place], known, is_alone, now_ms);
         }
         match ran {
@@ -210,7 +212,8 @@ pub(super) fn run(
     }
 }
 
-/// Leaves the jobs to the replicas, if all increment one key or all extend one. [`sums`] has their answers afterwards.
+/// Plans a transaction that needs no reads, if all jobs increment one key or all extend one key. The replicas
+/// compute the result, and [`sums`] then derives the answers.
 pub(super) fn add_up(jobs: &[Arc<Job>]) -> Option<Plan> {
     let mut ops: Vec<Op> = Vec::new();
     for job in jobs {
@@ -219,7 +222,8 @@ pub(super) fn add_up(jobs: &[Arc<Job>]) -> Option<Plan> {
             (None, _) => ops.push(op.clone()),
             (Some(last), _) if last.key() != op.key() => return None,
             (Some(Op::Increment { by: sum, .. }), Op::Increment { by, .. }) => {
-                // With different signs, a sum on the way could overflow although the last one does not.
+                // Merge only increments of the same sign. Otherwise an intermediate sum could overflow
+                // although the final one does not.
                 match sum.checked_add(*by).filter(|_| sum.signum() == by.signum()) {
                     Some(both) => *sum = both,
                     None => ops.push(op.clone()),
@@ -240,7 +244,8 @@ pub(super) fn add_up(jobs: &[Arc<Job>]) -> Option<Plan> {
     })
 }
 
-/// The answers of jobs that were added up, from the `last` number or length that they have made.
+/// Derives the answers of the jobs that [`add_up`] has combined, from the `last` number or length that they
+/// have produced.
 pub(super) fn sums(jobs: &[Arc<Job>], mut last: i64) -> Vec<Answer> {
     let mut answers = Vec::with_capacity(jobs.len());
     for job in jobs.iter().rev() {

@@ -29,13 +29,14 @@ pub(crate) struct Outline {
 
 #[derive(Clone, Debug)]
 pub(crate) struct Known {
-    /// Its outline and version, unless it does not exist.
+    /// The key's outline and version, or `None` if the key does not exist.
     found: Option<(Outline, EntryId)>,
-    /// Its bytes, with the memory that they take from the budget for replies.
+    /// The bytes of the value, with their share of the memory budget for replies.
     kept: Option<(Bytes, Option<Arc<Share>>)>,
-    /// The last state that is known to have had the key like this.
+    /// The last state in which the key is known to have been like this.
     pub(super) at: EntryId,
-    /// The first such state: the key's version, or the state in which it was found absent.
+    /// The first state in which the key is known to have been like this: its version, or the state in which
+    /// it was found absent.
     pub(super) since: EntryId,
     /// The replica that has answered.
     pub(super) node: NodeId,
@@ -50,7 +51,7 @@ impl Value {
     }
 }
 
-/// A key that is absent.
+/// The default is an absent key.
 impl Default for Known {
     fn default() -> Known {
         Known {
@@ -90,7 +91,7 @@ impl Known {
         self.found.map(|(outline, _)| outline)
     }
 
-    /// Also `None` if the bytes are not kept.
+    /// Returns the value, or `None` if the key does not exist or its bytes were not kept.
     pub(super) fn value(&self) -> Option<Value> {
         Some(Value {
             bytes: self.kept.as_ref()?.0.clone(),
@@ -98,7 +99,7 @@ impl Known {
         })
     }
 
-    /// Drops the bytes, and returns their memory. Says how many they were.
+    /// Drops the bytes of the value, and releases their memory. Returns how many bytes they were.
     pub(super) fn forget_bytes(&mut self) -> usize {
         self.kept.take().map_or(0, |(bytes, _)| bytes.len())
     }

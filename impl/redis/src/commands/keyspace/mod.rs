@@ -1,10 +1,13 @@
 //! Executes commands on keys: reads what they need, and makes their changes as one transaction. If another
-//! client has changed one of the keys in between, they run again.
+//! client has changed one of the keys in between, the commands run again.
 //!
-//! - `view.rs`: what a command sees; `fetch.rs` and `reads.rs` get that as `known.rs`, and `moment.rs` as of one moment
-//! - `jobs.rs`: what several commands do together; `attempt.rs` makes one entry of it, for as long as `deadline.rs` allows
+//! - `view.rs`: what a command sees; `fetch.rs` and `reads.rs` read the keys, `known.rs` holds them, and
+//!   `moment.rs` makes sure that they are from one state
+//! - `jobs.rs`: what several commands do together; `attempt.rs` makes one entry of it, for as long as
+//!   `deadline.rs` allows
 //! - `write_batcher.rs`: connections share entries; `turns.rs`: servers share a hot slot
-//! - `batches.rs`: pipelines; `split.rs`: commands whose keys are in several partitions; `snapshot.rs`: `MGET`
+//! - `batches.rs`: pipelines; `split.rs`: commands whose keys are in several partitions; `snapshot.rs`:
+//!   `MGET`
 
 mod attempt;
 mod batches;
@@ -50,7 +53,7 @@ pub(crate) struct Call {
     pub(crate) command: &'static Command,
     pub(crate) run: OnKeys,
     pub(crate) words: Vec<Bytes>,
-    /// Who has sent it. A queued command runs as the user of its `EXEC` instead.
+    /// The user who has sent the command. A queued command runs as the user of its `EXEC` instead.
     pub(crate) user: User,
 }
 
@@ -68,17 +71,17 @@ impl Call {
         self.command.keys.among(&self.words)
     }
 
-    /// Whether it changes nothing, and is no script.
+    /// Whether the command changes nothing, and is not a script.
     fn is_plain_read(&self) -> bool {
         self.command.access != Access::Writes && !self.command.is_script()
     }
 
-    /// Whether it only reads, and has one key. Such commands need not wait for each other.
+    /// Whether the command only reads, and has one key. Such commands need not wait for each other.
     fn reads_one_key(&self) -> bool {
         self.is_plain_read() && self.keys().count() == 1
     }
 
-    /// That of its first key.
+    /// The partition of the command's first key.
     fn partition(&self) -> Option<Partition> {
         self.keys().next().map(|key| Partition::of_key(key))
     }
@@ -101,7 +104,7 @@ impl Connection {
         }
     }
 
-    /// Executes commands as one transaction, and returns what `EXEC` does.
+    /// Executes commands as one transaction, and returns the answer to `EXEC`.
     pub(crate) async fn execute_atomically(
         &mut self,
         user: &User,
@@ -113,11 +116,13 @@ impl Connection {
         self.execute_first(&[Arc::new(job)]).await.swap_remove(0)
     }
 
-    /// Answers the first of these jobs of one partition, and as many more as share its entry.
+    /// Executes the first of these jobs of one partition, and the following ones that share its entry.
+    /// Returns their answers.
     async fn execute_first(&mut self, mut jobs: &[Arc<Job>]) -> Vec<Answer> {
         let first = &jobs[0];
         let key = first.keys().next().filter(|_| first.watched.is_empty());
-        let (mut deadline, mut must_read) = (Deadline::new(), false);
+        let mut deadline = Deadline::new();
+        let mut must_read = false;
         let mut joins = first.may_write() && self.one_by_one == 0;
         self.one_by_one = self.one_by_one.saturating_sub(1);
         loop {
@@ -129,7 +134,7 @@ impl Connection {
                     Ok(answers) => return answers,
                     Err(failure) => cause = failure,
                 }
-                // Each job finds out by itself whether it was the cause.
+                // Run each job on its own, so that each finds out whether it was the cause.
                 (joins, self.one_by_one) = (false, self.one_by_one.max(jobs.len() - 1));
             } else {
                 jobs = &jobs[..1];
@@ -146,16 +151,17 @@ impl Connection {
         }
     }
 
-    /// A write batcher knows nothing of the session. So it cannot find out that the session has lost a write,
-    /// or is of another cluster.
+    /// Whether the jobs of `user` may go through a write batcher. A batcher knows nothing of the session, so
+    /// it cannot notice that the session has lost a write, or belongs to another cluster.
     fn may_join_batcher(&self, user: &User, partition: Partition) -> bool {
         Correct.may_share_entry(&user.in_partition(partition)) && self.is_known_cluster(user)
     }
 
-    /// An attempt under the session of the only job.
+    /// Makes one attempt to execute a single job, in the session of that job's user.
     async fn attempt_alone(&mut self, jobs: &[Arc<Job>], must_read: bool, deadline: Deadline) -> Outcome {
         let user = &jobs[0].user;
-        let (hurried, shares) = (deadline.client(self), self.reply_memory.len());
+        let hurried = deadline.client(self);
+        let shares = self.reply_memory.len();
         let client = mem::replace(&mut self.client, hurried);
         let outcome = async {
             let prepared = self.prepare(user, jobs, must_read).await?;
@@ -179,7 +185,8 @@ impl Connection {
     }
 }
 
-/// The partition of all these keys. `None` if there are none.
+/// Returns the partition of these keys, or `None` if there are no keys. Fails if they are in several
+/// partitions.
 pub(crate) fn one_partition<'a>(keys: impl Iterator<Item = &'a Bytes>) -> Result<Option<Partition>, Failure> {
     let mut partitions = keys.map(|key| Partition::of_key(key));
     let first = partitions.next();

@@ -1,9 +1,10 @@
-//! Finds one state of a partition that had all of some keys as they were read, by reading alone.
+//! Proves, by reading alone, that the values read for several keys all existed in one state of a partition.
 //!
-//! A value was there from its version until it was read, so reading it again extends that time. An absent key has no
-//! version, so a replica is asked whether the absence has lasted. Only the keys that keep changing have to be read from
-//! one state, which a shared request does. Values that are too large for that are requested at the same time, and a node answers
-//! reads that arrive together from one state.
+//! A value has existed from its version until the state in which it was read, so reading it again extends
+//! that interval. An absent key has no version, so a replica is asked whether the absence has lasted. Only
+//! the keys that keep changing have to be read from one state, which a shared request does. Values that are
+//! too large for that are requested at the same time, and a node answers reads that arrive together from one
+//! state.
 
 use super::{Connection, Detail, Known, READS_MAX};
 use crate::commands::user::User;
@@ -15,17 +16,17 @@ use katakv_core::{Absence, Bytes, EntryId};
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::time::{Instant, timeout_at};
 
-/// The search for one request.
+/// The search for a state that has all keys of one request as they were read.
 pub(super) struct Moment<'a> {
     user: &'a User,
     reads: Reads,
     deadline: Instant,
-    /// The search accepts no older state.
+    /// The oldest state that the search accepts.
     pub(super) not_before: EntryId,
     /// Whether a key is known to have changed since it was first read.
     pub(super) has_changed: bool,
     /// The keys that may change between two reads.
-    restless: BTreeSet<Bytes>,
+    changing: BTreeSet<Bytes>,
 }
 
 impl<'a> Moment<'a> {
@@ -36,11 +37,12 @@ impl<'a> Moment<'a> {
             deadline,
             not_before: EntryId::ZERO,
             has_changed: false,
-            restless: BTreeSet::new(),
+            changing: BTreeSet::new(),
         }
     }
 
-    /// Reads `keys` again until what is `known` of them is of one state, in so many `rounds` at most. Returns whether it is.
+    /// Reads `keys` again until their `known` values are from one state, for at most `rounds` rounds. Returns
+    /// whether that has succeeded.
     pub(super) async fn find(
         &mut self,
         connection: &Connection,
@@ -56,9 +58,9 @@ impl<'a> Moment<'a> {
             if Instant::now() >= self.deadline {
                 return Err(changing_too_fast());
             }
-            if behind.iter().any(|key| self.restless.contains(key)) {
-                let restless = Vec::from_iter(self.restless.iter().cloned());
-                let read = timeout_at(self.deadline, self.read_again(connection, restless, known));
+            if behind.iter().any(|key| self.changing.contains(key)) {
+                let changing = Vec::from_iter(self.changing.iter().cloned());
+                let read = timeout_at(self.deadline, self.read_again(connection, changing, known));
                 read.await.map_err(|_| changing_too_fast())??;
                 continue;
             }
@@ -69,23 +71,25 @@ impl<'a> Moment<'a> {
         Ok(self.behind(keys, known).is_empty())
     }
 
-    /// The keys that are not known to have lasted until the earliest state that can have had all of them.
+    /// Returns the keys that must be checked again: those that are not known to have lasted until the
+    /// earliest state that can have had all of `keys`.
     pub(super) fn behind(&self, keys: &[Bytes], known: &BTreeMap<Bytes, Known>) -> Vec<Bytes> {
         let since = keys.iter().map(|key| known[key].since);
         let moment = since.fold(self.not_before, EntryId::max);
         Vec::from_iter(keys.iter().filter(|key| known[*key].at < moment).cloned())
     }
 
-    /// Reads all these keys at the same time.
+    /// Reads these keys again, all at the same time, and notes which of them have changed.
     pub(super) async fn read_again(
         &mut self,
         connection: &Connection,
         keys: Vec<Bytes>,
         known: &mut BTreeMap<Bytes, Known>,
     ) -> Result<(), Failure> {
-        let (mut again, mut versions) = (Vec::new(), Vec::new());
+        let mut again = Vec::new();
+        let mut versions = Vec::new();
         for key in keys {
-            // This returns the memory of the old value before the new one takes some.
+            // Release the memory of the old value before the new value takes some.
             let Some(before) = known.remove(&key) else {
                 continue;
             };
@@ -97,8 +101,8 @@ impl<'a> Moment<'a> {
             again.push((key.clone(), detail));
             versions.push((key, before.version()));
         }
-        // The leader answers only so many linearizable reads from one state. The session has read there, so any replica
-        // is new enough.
+        // The leader answers only a limited number of linearizable reads from one state, so use session reads
+        // for more. The session has read at the leader, so any replica that answers is new enough.
         let reads = if again.len() > READS_MAX {
             Reads::Session
         } else {
@@ -110,7 +114,7 @@ impl<'a> Moment<'a> {
         for (key, version) in versions {
             if known[&key].version() != version {
                 self.has_changed = true;
-                self.restless.insert(key);
+                self.changing.insert(key);
             }
         }
         Ok(())
@@ -133,7 +137,7 @@ impl<'a> Moment<'a> {
                 self.has_changed |= stayed == Stayed::MayHaveExisted;
                 match (stayed, known.get_mut(key)) {
                     (Stayed::AbsentUntil(at), Some(known)) => known.at = at,
-                    _ => drop(self.restless.insert(key.clone())),
+                    _ => drop(self.changing.insert(key.clone())),
                 }
             }
         }

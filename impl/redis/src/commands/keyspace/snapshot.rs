@@ -17,9 +17,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tokio::time::Instant;
 
-/// After so many rounds, a search across partitions goes on only for a fifth of the request timeout.
+/// After this many rounds, a search across partitions goes on only until a fifth of the request timeout has
+/// passed.
 const ROUNDS_MIN: usize = 8;
-/// After so many rounds, the keys of one partition are read as a transaction.
+/// After this many rounds, the keys of one partition are read as a transaction.
 const ROUNDS_BEFORE_TRANSACTION: usize = 4;
 
 /// The keys of one partition.
@@ -57,13 +58,15 @@ impl Connection {
         let reads = parts
             .iter_mut()
             .map(|part| self.read_part(&call.user, part, began, rounds));
-        if of_all(join_all(reads).await)?.contains(&false) {
-            // A transaction takes its turn among this server's writes, which then cannot disturb it.
+        if collect_results(join_all(reads).await)?.contains(&false) {
+            // Fall back to a transaction. It takes its turn among this server's writes, which then cannot
+            // disturb it.
             drop(parts);
             let job = Job::command(call.clone(), self.gateway.now_ms());
             return Ok(self.execute_first(&[Arc::new(job)]).await.swap_remove(0));
         }
-        // Session reads follow no order in time, and split transactions have none to keep.
+        // Align the partitions only if order matters: session reads follow no real-time order, and split
+        // transactions have no order to keep.
         if parts.len() > 1 && self.reads == Reads::Leader && !self.gateway.settings.split_transactions {
             self.align(&call.user, &mut parts, began).await?;
         }
@@ -75,7 +78,8 @@ impl Connection {
         }
     }
 
-    /// Returns whether so many `rounds` have found one state of the partition.
+    /// Reads the keys of `part`. Returns whether one state that has all of them was found within `rounds`
+    /// rounds.
     async fn read_part(
         &self,
         user: &User,
@@ -87,8 +91,9 @@ impl Connection {
         self.load(user, keys.collect(), self.reads, &mut part.known)
             .await?;
         let mut moment = Moment::new(user, self.reads, began + self.client.timeout());
-        // So many keys have come in several requests. One more finds one state, however fast they change. The replica has them
-        // in its cache by now, so that request does not hold up others for long.
+        // This many keys were read in several requests. One request for all of them reads one state, however
+        // fast they change. The replica has the keys in its cache by now, so that request does not hold up
+        // others for long.
         if part.keys.len() > READS_MAX
             && !moment.behind(&part.keys, &part.known).is_empty()
             && part.fits_one_request()
@@ -100,20 +105,21 @@ impl Connection {
         moment.find(self, &part.keys, &mut part.known, rounds).await
     }
 
-    /// Reads again until all `parts` were true at the same time.
+    /// Reads again until the values of all `parts` are known to have been current at the same time.
     async fn align(&self, user: &User, parts: &mut [Part], began: Instant) -> Result<(), Failure> {
-        let mut restless = None;
+        let mut changing = None;
         for round in 0.. {
             if round >= ROUNDS_MIN && began.elapsed() >= self.client.timeout() / 5 {
                 break;
             }
-            if let Some(part) = parts.iter_mut().find(|part| Some(part.partition) == restless) {
+            if let Some(part) = parts.iter_mut().find(|part| Some(part.partition) == changing) {
                 self.refresh(user, part, began).await?;
             }
-            let others = parts.iter_mut().filter(|part| Some(part.partition) != restless);
-            let changed = of_all(join_all(others.map(|part| self.refresh(user, part, began))).await)?;
-            restless = changed.into_iter().flatten().next();
-            if restless.is_none() {
+            let others = parts.iter_mut().filter(|part| Some(part.partition) != changing);
+            let changed =
+                collect_results(join_all(others.map(|part| self.refresh(user, part, began))).await)?;
+            changing = changed.into_iter().flatten().next();
+            if changing.is_none() {
                 return Ok(());
             }
         }
@@ -134,8 +140,8 @@ impl Connection {
     }
 }
 
-/// The results of all partitions, or one error with all their losses.
-fn of_all<T>(results: Vec<Result<T, Failure>>) -> Result<Vec<T>, Failure> {
+/// Returns the results of all partitions, or one error that reports all their losses.
+fn collect_results<T>(results: Vec<Result<T, Failure>>) -> Result<Vec<T>, Failure> {
     let failures = results.iter().filter_map(|result| result.as_ref().err().cloned());
     Failure::of_parts(failures.collect()).map_or_else(|| results.into_iter().collect(), Err)
 }

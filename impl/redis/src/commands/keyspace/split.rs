@@ -1,8 +1,8 @@
-//! Commands with many keys, which may be in several partitions. Each partition gets its part of the command as
-//! one transaction, or several if there are many keys. There is no moment at which all of them are executed, so `MSET`
-//! is split only with the setting `split_transactions`.
+//! Commands with many keys, which may be in several partitions. Each partition gets its part of the command
+//! as one transaction, or several if there are many keys. The parts are not executed atomically together, so
+//! `MSET` is split only with the setting `split_transactions`.
 
-use super::batches::Whole;
+use super::batches::CallSource;
 use super::{Batches, Call, one_partition};
 use crate::answer::Answer;
 use crate::commands::scripts::Allowance;
@@ -18,14 +18,14 @@ use katakv_core::limits::{
 };
 use std::collections::BTreeMap;
 
-/// What the answers to the parts of a command are together.
+/// How the answers to the parts of a split command are combined.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Combine {
-    /// Their sum. Such a command may go key by key.
+    /// The answer is the sum of the parts' answers. Such a command may be executed key by key.
     Sum,
-    /// `OK`. Such a command is atomic.
+    /// The answer is `OK`. Such a command is atomic.
     Ok,
-    /// One list, in the order of the keys. Such a command reads one moment.
+    /// The answer is one list, in the order of the keys. Such a command reads all keys as of one moment.
     List,
 }
 
@@ -34,12 +34,12 @@ pub(crate) enum Combine {
 struct Part {
     words: Vec<Bytes>,
     bytes: usize,
-    /// The places of its keys in the whole command.
+    /// The positions of this part's keys in the whole command.
     places: Vec<usize>,
 }
 
 impl Connection {
-    /// Executes a command with many keys: its parts in different partitions at the same time.
+    /// Executes a command with many keys. Its parts in different partitions run concurrently.
     pub(crate) async fn execute_split(&mut self, call: Call, combine: Combine) -> Result<Answer, Failure> {
         check_lengths(&call)?;
         if combine == Combine::List {
@@ -57,20 +57,21 @@ impl Connection {
         for (place, (partition, part)) in parts.iter().enumerate() {
             batches.push(*partition, place, part.of(&call));
         }
-        let answers = self.execute_batches(batches, Whole::Command).await;
+        let answers = self.execute_batches(batches, CallSource::Command).await;
         let places = parts.into_iter().map(|(_, part)| part.places);
         let answers = answers.into_iter().zip(places).collect();
         combine.all(call.command.access, answers)
     }
 
-    /// Executes a transaction whose keys are in several partitions: each gets its commands, or its parts of them, as one
-    /// transaction. If that fails, these commands have its error.
+    /// Executes a transaction whose keys are in several partitions. Each partition executes its commands, or
+    /// its parts of them, as one transaction. If that transaction fails, its commands get the error.
     pub(crate) async fn execute_by_partition(
         &mut self,
         user: &User,
         calls: &[Call],
     ) -> Result<Vec<Answer>, Failure> {
-        // Each call with the place of the whole one, and of its keys in that.
+        // A partition's calls, each with the position of the original call, and the positions of its keys in
+        // that call.
         type Pieces = (Vec<Call>, Vec<(usize, Vec<usize>)>);
         let mut partitions: BTreeMap<Option<Partition>, Pieces> = BTreeMap::new();
         for (whole, call) in calls.iter().enumerate() {
@@ -127,9 +128,11 @@ impl Part {
 }
 
 impl Combine {
-    /// The answer to a command from those to its parts, each with the places of its keys.
+    /// Combines the answers to a command's parts, each with the positions of its keys, into the command's
+    /// answer.
     fn all(self, access: Access, answers: Vec<(Answer, Vec<usize>)>) -> Result<Answer, Failure> {
-        let (mut count, mut list) = (0, BTreeMap::new());
+        let mut count = 0;
+        let mut list = BTreeMap::new();
         let mut failures = Vec::new();
         let parts = answers.len();
         for (answer, places) in answers {
@@ -142,7 +145,8 @@ impl Combine {
         }
         let is_partly_written = access == Access::Writes && failures.len() < parts;
         if let Some(mut failure) = Failure::of_parts(failures) {
-            // Unlike a refusal, errors such as `LOST` and `CLUSTERDOWN` say that nothing was done.
+            // Unlike a refusal, errors such as `LOST` and `CLUSTERDOWN` claim that nothing was done, so
+            // correct that.
             if is_partly_written && !failure.is_refused() {
                 failure.text +=
                     ". This error is about some keys only: the command was executed for the other keys";
@@ -171,7 +175,7 @@ fn check_lengths(call: &Call) -> Result<(), Failure> {
     first.map_or(Ok(()), |refusal| Err(Error::from(refusal).into()))
 }
 
-/// The parts of a command, by partition. Each key comes with the `step - 1` words after it.
+/// Splits a command into parts by partition. Each key comes with the `step - 1` words after it.
 fn parts(words: &[Bytes], step: usize) -> Vec<(Partition, Part)> {
     let Some((name, arguments)) = words.split_first() else {
         return Vec::new();

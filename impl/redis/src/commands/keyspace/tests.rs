@@ -31,7 +31,7 @@ pub(super) fn jobs(text: &str) -> Vec<Arc<Job>> {
             User::default(),
             text.split_terminator('&').map(call).collect(),
             Vec::new(),
-            Allowance::WHOLE,
+            Allowance::FULL,
             0,
         ),
         false => Job::command(call(text), 0),
@@ -318,7 +318,7 @@ async fn the_rest_of_a_pipeline_is_left_out_only_after_a_timeout() {
         connection.may_have_left.store(may_have_left, Ordering::Relaxed);
         let calls = [first, "SET b 1 NO"].map(call);
         let answers = connection
-            .execute_in_order(&calls, Duration::MAX, batches::Whole::Pipeline)
+            .execute_in_order(&calls, Duration::MAX, batches::CallSource::Pipeline)
             .await;
         assert!(answers[1].as_sent().starts_with(second), "{first}: {answers:?}");
     }

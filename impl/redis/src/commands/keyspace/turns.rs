@@ -1,34 +1,35 @@
 //! How servers take turns on a hot slot, without talking to each other.
 //!
-//! A conditional write succeeds only if nobody changes its keys between its read and its entry. So a server that writes
-//! without a break starves each one that is further from the leader, and does not notice. Two rules make room. Both delay
-//! only the next entry after a success: a server that has lost tries again at once.
+//! A conditional write succeeds only if nobody changes its keys between its read and its entry. So a server
+//! that writes without a break starves every server that is further from the leader, and does not notice. Two
+//! rules give the others a chance. Both delay only the next entry after a success: a server that has lost
+//! tries again at once.
 //!
-//! 1. A server that keeps a slot busy stops during the [`BREAKS`], if the log has entries of others: these may be failed
-//!    attempts. The breaks go by the cluster's clock, so all servers stop together.
+//! 1. A server that keeps a slot busy stops during the [`BREAKS`], if the log has entries of others: these
+//!    may be failed attempts. The breaks go by the cluster's clock, so all servers stop together.
 //! 2. A server that has seen a rival change its keys takes only its share of each round.
 //!
 //! Safety depends on none of this: the conditions decide. All times are milliseconds since the Unix epoch.
 
 use katakv_core::{EntryId, Index};
 
-/// How often there is a break, and for how long. A rival needs up to three round trips.
+/// The period and the length of each kind of break, in milliseconds. A rival needs up to three round trips.
 const BREAKS: [(u64, u64); 2] = [(4096, 128), (512, 32)];
-/// A slot is busy after so long without a gap.
+/// A slot is busy once it has been in use for `BUSY_MS` without a gap of `GAP_MS`.
 const BUSY_MS: u64 = 128;
 const GAP_MS: u64 = 16;
 const ROUND_MS: u64 = 64;
-/// A share ends after so many entries, or when they have taken so long.
+/// A server's share of a round ends after `SHARE_ENTRIES` entries, or when its entries have taken `SHARE_MS`.
 const SHARE_ENTRIES: u32 = 16;
 const SHARE_MS: u64 = 24;
-/// For how long a sign of others counts.
+/// For how long a rival's change, or an entry of another process, affects the pauses.
 const REMEMBERED_MS: u64 = 256;
 
-/// What the successful entries of this process show of a partition's log.
+/// Detects other writers in a partition's log, from gaps between the successful entries of this process.
 #[derive(Debug, Default)]
 pub(super) struct Traffic {
     last: Index,
-    /// When there was another entry between two of them.
+    /// When another writer's entry was last found between two entries of this process.
     foreign_ms: u64,
 }
 
@@ -47,16 +48,16 @@ pub(super) struct Turn {
     busy_since_ms: u64,
     active_ms: u64,
     rival_ms: u64,
-    /// Its last entry since the last gap.
+    /// This process's last entry for the slot since the last gap.
     written: Option<EntryId>,
-    /// What it has had of which round.
+    /// The current round, and the entries and milliseconds that this server has used in it.
     round: u64,
     entries: u32,
     taken_ms: u64,
 }
 
 impl Turn {
-    /// A job arrives, and no other one waits for the slot.
+    /// Records that a job has arrived while no other job waits for the slot.
     pub(super) fn arrive(&mut self, now_ms: u64) {
         if now_ms.abs_diff(self.active_ms) >= GAP_MS {
             (self.busy_since_ms, self.written) = (now_ms, None);
@@ -64,7 +65,8 @@ impl Turn {
         self.active_ms = now_ms;
     }
 
-    /// A key of the slot has this version.
+    /// Records that a key of the slot was read with `version`. A version newer than our last entry shows a
+    /// rival.
     pub(super) fn see(&mut self, version: EntryId, now_ms: u64) {
         if self.written.is_some_and(|own| own < version) {
             self.lose(now_ms);
@@ -75,7 +77,7 @@ impl Turn {
         self.rival_ms = now_ms;
     }
 
-    /// An attempt has made the entry `at`. It counts once, however many jobs it has.
+    /// Records that an attempt has written the entry `at`. An entry counts once, however many jobs it has.
     pub(super) fn win(&mut self, at: EntryId, began_ms: u64, now_ms: u64) {
         if self.written.replace(at) == Some(at) {
             return;
@@ -88,7 +90,7 @@ impl Turn {
         self.active_ms = now_ms;
     }
 
-    /// For how long the next entry waits.
+    /// Returns how long the slot's next entry must wait, in milliseconds.
     pub(super) fn pause_ms(&self, traffic: &Traffic, now_ms: u64) -> u64 {
         let is_recent = |sign_ms: u64| now_ms.abs_diff(sign_ms) < REMEMBERED_MS;
         let left = |period: u64| period - now_ms % period;

@@ -1,4 +1,5 @@
-//! Group commit: a write batcher has one entry on its way. The jobs that arrive meanwhile share the next one.
+//! Group commit: a write batcher has one entry in flight. The jobs that arrive meanwhile share the next
+//! entry.
 //!
 //! Blind writes have one batcher for each partition. Other jobs have one for each hash slot, so that a
 //! conflict or a slow script holds up only its own slot. A batcher exists while it has work. It has a task of
@@ -27,7 +28,8 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::sleep;
 
-/// After so many conflicts about keys that its jobs do not depend on, a connection goes on by itself.
+/// After this many conflicts on keys that its jobs do not depend on, a connection leaves the batcher and goes
+/// on by itself.
 const CONFLICTS_MAX: u32 = 2;
 
 #[derive(Default)]
@@ -35,13 +37,14 @@ pub(crate) struct WriteBatchers([Mutex<OfPartition>; PARTITIONS as usize]);
 
 #[derive(Default)]
 struct OfPartition {
-    /// The write batchers, each with what has arrived since its last attempt began.
+    /// The running write batchers, each with the tickets that have arrived since its last attempt began.
     open: Vec<(Name, Vec<Ticket>)>,
     turns: BTreeMap<u16, Turn>,
     traffic: Traffic,
 }
 
-/// What the jobs of a write batcher have in common. Nobody's write is sent with the access token of another.
+/// Identifies a write batcher by what its jobs have in common. The access token is included, so that nobody's
+/// write is sent with another's token.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Name {
     slot: Option<u16>,
@@ -59,7 +62,8 @@ struct Ticket {
     done: oneshot::Sender<(Served, Box<Connection>, Deadline)>,
 }
 
-/// The answers of the first jobs. Otherwise nothing was done, perhaps because of a failure.
+/// A batcher's result for a ticket: the answers of its first jobs. `Err` means that nothing was done, and has
+/// the failure if there was one.
 type Served = Result<Vec<Answer>, Option<Failure>>;
 
 impl WriteBatchers {
@@ -67,7 +71,7 @@ impl WriteBatchers {
         self.0[usize::from(partition.0)].lock()
     }
 
-    /// This process has appended an entry that has not lost to a rival.
+    /// Records that this process has appended the entry `at`, and that the entry has not lost to a rival.
     pub(super) fn note_entry(&self, partition: Partition, at: EntryId, now_ms: u64) {
         self.of(partition).traffic.note(at.index, now_ms);
     }
@@ -87,16 +91,19 @@ impl OfPartition {
         turn.map_or(0, |turn| turn.pause_ms(&self.traffic, now_ms))
     }
 
-    /// Returns the name of the ticket's batcher, if that is new.
+    /// Adds `ticket` to its batcher. Returns the batcher's name if the batcher is new, and the caller must
+    /// start it.
     fn enter(&mut self, ticket: Ticket, now_ms: u64) -> Option<Name> {
-        let (slot, level, token) = (Some(ticket.slot), ticket.fork.level, ticket.fork.access_token);
+        let slot = Some(ticket.slot);
+        let level = ticket.fork.level;
+        let token = ticket.fork.access_token;
         let mut name = Name { slot, level, token };
         let is_open = self.find(name).is_some();
         if !is_open {
             self.turn(ticket.slot).arrive(now_ms);
         }
-        // A blind write takes its turn, too, or others would never get theirs. At level `leader` it must not wait for a
-        // condition, which needs a majority.
+        // A blind write takes its turn too, or other servers would never get theirs. But at level `leader` it
+        // must not wait behind a conditional write, which needs a majority.
         let takes_turn = level != AckLevel::Leader && (is_open || self.pause_ms(ticket.slot, now_ms) > 0);
         if !takes_turn && ticket.jobs.iter().all(|job| job.kind == Kind::Blind) {
             name.slot = None;
@@ -111,14 +118,16 @@ impl OfPartition {
 }
 
 impl Connection {
-    /// Has jobs executed together with those of other connections. `key` is their first one.
+    /// Hands `jobs` to a write batcher, which executes them together with those of other connections, and
+    /// waits for the result. `key` is the first key of the jobs.
     pub(super) async fn join_batcher(
         &mut self,
         key: &Bytes,
         jobs: &[Arc<Job>],
         deadline: &mut Deadline,
     ) -> Served {
-        let (partition, (done, served)) = (Partition::of_key(key), oneshot::channel());
+        let partition = Partition::of_key(key);
+        let (done, served) = oneshot::channel();
         let ticket = Ticket {
             jobs: jobs.to_vec(),
             slot: slot_of_key(key),
@@ -152,7 +161,7 @@ impl Connection {
 
 impl Ticket {
     fn end(self, served: Served) {
-        // The client may have left.
+        // Ignore an error: the client may have left.
         let _ = self.done.send((served, self.fork, self.deadline));
     }
 
@@ -179,7 +188,7 @@ struct WriteBatcher {
     gateway: Arc<Gateway>,
     partition: Partition,
     name: Name,
-    /// In the order in which they are served.
+    /// The waiting tickets, in the order in which they are served.
     tickets: Vec<Ticket>,
     must_read: bool,
 }
@@ -201,7 +210,8 @@ impl WriteBatcher {
         self.gateway.batchers.of(self.partition)
     }
 
-    /// Returns whether there is work. If not, the batcher is closed.
+    /// Takes the tickets that have arrived, and returns whether there is any work. If there is none, the
+    /// batcher is closed.
     fn take_arrivals(&mut self) -> bool {
         let mut shared = self.gateway.batchers.of(self.partition);
         let place = shared.find(self.name).expect("only its task closes a batcher");
@@ -212,7 +222,8 @@ impl WriteBatcher {
         !self.tickets.is_empty()
     }
 
-    /// Gives these tickets back to their connections. Returns whether there were any.
+    /// Gives the tickets that `leaves` selects back to their connections, unexecuted. Returns whether there
+    /// were any.
     fn dismiss(&mut self, leaves: impl FnMut(&mut Ticket) -> bool) -> bool {
         let before = self.tickets.len();
         self.tickets
@@ -230,9 +241,11 @@ impl WriteBatcher {
         let mut executor = first.fork.fresh();
         (executor.client, executor.level) = (first.deadline.client(&first.fork), self.name.level);
         executor.reads = crate::Reads::Leader;
-        let (jobs, began_ms) = (self.first_jobs(), self.gateway.now_ms());
+        let jobs = self.first_jobs();
+        let began_ms = self.gateway.now_ms();
         let user = executor.user.clone();
-        // The tokens of the jobs were checked against this one, and the cluster may have been made anew since.
+        // Bind the batcher's session to the history against which the jobs' tokens were checked. The cluster
+        // may have been recreated since.
         self.gateway
             .cluster
             .history()
@@ -278,9 +291,11 @@ impl WriteBatcher {
         false
     }
 
-    /// As many as name no more keys than a transaction can have, and at least one.
+    /// Returns the first jobs that together name no more keys than a transaction can have, and at least one
+    /// job.
     fn first_jobs(&self) -> Vec<Arc<Job>> {
-        let (mut first, mut keys) = (Vec::new(), 0);
+        let mut first = Vec::new();
+        let mut keys = 0;
         let most = self
             .tickets
             .first()
@@ -295,9 +310,9 @@ impl WriteBatcher {
         first
     }
 
-    /// The values of jobs that did not fit are read again for the next entry. If they are large, that entry
-    /// tries only as many jobs as did fit, and the ones after it twice as many each. So all that is read
-    /// stays proportional to what is needed.
+    /// Adapts how many jobs the next entry tries. The values of jobs that did not fit are read again for that
+    /// entry. If they are large, it tries only as many jobs as did fit, and each later entry tries twice as
+    /// many. So the bytes that are read stay proportional to those that are needed.
     fn adapt(&mut self, tried: usize, prepared: &Prepared) {
         let fitted = prepared.plan.answers.len();
         let outlines = prepared.known.values().filter_map(Known::outline);
@@ -312,11 +327,13 @@ impl WriteBatcher {
         }
     }
 
-    /// Whether each connection that has a part in the plan still waits, has seen nothing that the reads may lack, and has
-    /// memory for its answers. The others are dismissed.
+    /// Whether the plan may be committed. Each connection with a job in it must still be waiting, have seen
+    /// nothing that the reads may lack, and have memory for its answers. The connections that fail this are
+    /// dismissed.
     fn admit(&mut self, prepared: &Prepared) -> bool {
         let Prepared { plan, known, .. } = prepared;
-        let (partition, oldest) = (self.partition, known.values().map(|known| known.at).min());
+        let partition = self.partition;
+        let oldest = known.values().map(|known| known.at).min();
         let mut answers = &plan.answers[..];
         !self.dismiss(|ticket| {
             let own;
@@ -362,8 +379,10 @@ impl WriteBatcher {
         written: Option<Written>,
         began_ms: u64,
     ) {
-        let (partition, now_ms) = (self.partition, self.gateway.now_ms());
-        let (mut answers, mut tickets) = (answers.into_iter(), mem::take(&mut self.tickets).into_iter());
+        let partition = self.partition;
+        let now_ms = self.gateway.now_ms();
+        let mut answers = answers.into_iter();
+        let mut tickets = mem::take(&mut self.tickets).into_iter();
         while answers.len() > 0
             && let Some(ticket) = tickets.next()
         {
@@ -379,7 +398,8 @@ impl WriteBatcher {
                 if let Some(write) = write {
                     ticket.fork.observe(user, partition, write);
                 }
-                // The connection has the keys now. Adding them for each further user would take quadratic time.
+                // The connection has recorded the keys now. Adding them for each further user would take
+                // quadratic time.
                 if let Some(Observation::Uncommitted(_, keys)) = &mut write {
                     *keys = &[];
                 }

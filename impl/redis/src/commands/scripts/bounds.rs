@@ -1,4 +1,4 @@
-//! How much the scripts of one request may take.
+//! Limits on the resources that the scripts of one request may use.
 
 use crate::failure::Failure;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use std::time::Duration;
 pub(super) struct Ended(pub(super) &'static str);
 
 pub(super) const TOO_LONG: Ended = Ended("it has run for too long");
-/// `main.c` has this bound.
+/// `main.c` enforces this limit.
 pub(super) const TOO_MUCH_MEMORY: Ended = Ended("it takes more than 32 MiB");
 pub(super) const TOO_LARGE_ANSWER: Ended = Ended("its answer has more than 4 MiB, or 32 levels");
 pub(super) const TOO_LARGE_COMMAND: Ended = Ended("a command is too large");
@@ -17,7 +17,7 @@ pub(super) const BROKEN: Ended = Ended("its interpreter has crashed");
 pub(super) const NO_INTERPRETER: Ended =
     Ended("its interpreter cannot be started. The server's log says why");
 
-/// What the scripts of a request may take together.
+/// The resources that the scripts of a request may use together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Allowance {
     pub(crate) time: Duration,
@@ -26,19 +26,20 @@ pub(crate) struct Allowance {
 }
 
 impl Allowance {
-    pub(crate) const WHOLE: Allowance = Allowance {
+    pub(crate) const FULL: Allowance = Allowance {
         time: Duration::from_secs(1),
         instructions: 20_000_000,
         answer_bytes: 4 << 20,
     };
 
-    /// For one of so many parts of a request, which run at the same time.
+    /// The allowance for each of the `parts` of a request, which run concurrently.
     pub(crate) fn one_of(parts: usize) -> Allowance {
-        let (whole, parts) = (Allowance::WHOLE, parts.max(1));
+        let full = Allowance::FULL;
+        let parts = parts.max(1);
         Allowance {
-            time: whole.time / parts as u32,
-            instructions: whole.instructions / parts as u64,
-            answer_bytes: whole.answer_bytes / parts,
+            time: full.time / parts as u32,
+            instructions: full.instructions / parts as u64,
+            answer_bytes: full.answer_bytes / parts,
         }
     }
 }

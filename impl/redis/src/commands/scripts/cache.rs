@@ -5,9 +5,10 @@ use parking_lot::Mutex;
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use std::collections::{BTreeMap, VecDeque};
 
-/// How much the known scripts take. Beyond that the oldest are forgotten, and their clients load them again.
+/// The most memory that the cached scripts may take. Beyond that the oldest are evicted, and their clients
+/// load them again.
 const KNOWN_BYTES_MAX: usize = 16 << 20;
-/// What one takes beside its text.
+/// The memory that a cached script takes besides its text.
 const OVERHEAD_BYTES: usize = 200;
 
 #[derive(Default)]
@@ -27,7 +28,7 @@ pub(super) fn sha1(bytes: &[u8]) -> String {
 }
 
 impl Scripts {
-    /// Returns its name.
+    /// Adds a script to the cache, and returns its name, which is its SHA-1.
     pub(super) fn keep(&self, source: &Bytes) -> String {
         let (name, mut known) = (sha1(source), self.known.lock());
         if known.sources.insert(name.clone(), source.clone()).is_none() {

@@ -1,5 +1,5 @@
-//! What a server and its interpreter say to each other. The server trusts none of it, and never waits beyond
-//! its deadline.
+//! The protocol between a server and its interpreter. The server trusts nothing that it receives, and never
+//! waits beyond its deadline.
 //!
 //! An item is a tag of one byte and an `f64`. After a capital tag, that is the length of the text which
 //! follows.
@@ -24,11 +24,12 @@ use std::mem;
 use std::os::unix::net::UnixStream;
 use std::time::Duration;
 
-/// How often a wait looks at the deadline.
+/// How often a blocked read or write checks the deadline.
 const WAIT: Duration = Duration::from_millis(10);
 
 pub(super) struct Channel {
-    /// A socket for each direction. With only one, a reader would also wake up when the other end has read.
+    /// Each direction has its own socket. With only one, a reader would also wake up when the other end has
+    /// read.
     from: BufReader<UnixStream>,
     to: UnixStream,
     unsent: Vec<u8>,
@@ -36,7 +37,8 @@ pub(super) struct Channel {
 }
 
 impl Channel {
-    /// Also returns the input and the output of the other end.
+    /// Opens a channel with `time` until its deadline. Also returns the input and the output of the other
+    /// end.
     pub(super) fn open(time: Duration) -> io::Result<(Channel, [UnixStream; 2])> {
         let (to, input) = UnixStream::pair()?;
         let (from, output) = UnixStream::pair()?;
@@ -61,13 +63,13 @@ impl Channel {
         self.unsent.extend_from_slice(text);
     }
 
-    /// Sends what was put.
+    /// Sends the buffered items.
     pub(super) fn flush(&mut self) -> Result<(), Ended> {
         let bytes = mem::take(&mut self.unsent);
         transfer(bytes.len(), &self.timer, |done| self.to.write(&bytes[done..]))
     }
 
-    /// The next item, without its text.
+    /// Reads the tag and the number of the next item, but not its text.
     pub(super) fn take(&mut self) -> Result<(u8, f64), Ended> {
         let mut item = [0; 9];
         self.fill(&mut item)?;
@@ -76,7 +78,7 @@ impl Channel {
         Ok((tag, f64::from_ne_bytes(number)))
     }
 
-    /// The text of the last item. The caller has checked its length.
+    /// Reads the text of the last item. The caller has checked its length.
     pub(super) fn take_text(&mut self, length: usize) -> Result<Bytes, Ended> {
         let mut text = vec![0; length];
         self.fill(&mut text)?;
@@ -90,7 +92,8 @@ impl Channel {
     }
 }
 
-/// Repeats `step` until it has read or written so many bytes. It is told how many are done.
+/// Repeats `step` until it has read or written `bytes` bytes, or the time is up. `step` gets the number of
+/// bytes that are done.
 fn transfer(
     bytes: usize,
     timer: &Timer,

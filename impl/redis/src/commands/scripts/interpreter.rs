@@ -1,5 +1,5 @@
 //! Runs a script in the child process, and executes its commands here. A thread keeps its child until a
-//! script meets a bound. `sandbox.lua` gives each run its own globals and libraries, so no script can leave
+//! script exceeds a limit. `sandbox.lua` gives each run its own globals and libraries, so no script can leave
 //! anything for another.
 
 use super::bounds::{
@@ -18,12 +18,12 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// What a script that ends its interpreter is charged for the next one.
+/// The time that a script is charged for starting the next interpreter, if it ends the current one.
 const RESTART_TIME: Duration = Duration::from_millis(5);
-/// No text is longer than the memory of the interpreter.
+/// The longest text that the interpreter can send, which is the size of its memory.
 const TEXT_BYTES_MAX: usize = 32 << 20;
-/// Once a script has needed so many keys beside its `KEYS`, each run looks ahead for more of them, but not
-/// for more than this.
+/// Once a script has needed `LOOKS_AHEAD_AFTER` keys besides its `KEYS`, each run looks ahead for more, but
+/// for at most `LOOK_AHEAD_MAX`.
 const LOOKS_AHEAD_AFTER: usize = 8;
 const LOOK_AHEAD_MAX: usize = 128;
 
@@ -35,9 +35,10 @@ thread_local! {
 struct Running<'a, 'b> {
     view: &'a mut View<'b>,
     may_write: bool,
-    /// The keys that have to be read before it runs again.
+    /// The keys that have to be read before the script runs again.
     missing: Vec<(Bytes, Detail)>,
-    /// For so many of them it goes on as if they did not exist, only to find out which others it needs.
+    /// For up to this many missing keys, the run goes on as if they did not exist, only to find out which
+    /// other keys it needs.
     look_ahead: usize,
 }
 
@@ -55,10 +56,10 @@ pub(super) fn is_kept() -> bool {
     is_kept
 }
 
-/// Whether a script can be compiled.
+/// Compiles a script, and fails if that is not possible.
 pub(super) fn check(source: &[u8]) -> Result<(), Failure> {
     let request = |channel: &mut Channel| channel.put_text(b'C', source);
-    let mut time = Allowance::WHOLE.time;
+    let mut time = Allowance::FULL.time;
     converse(&mut time, request, |channel| match channel.take()? {
         (b'r', _) => Ok(Ok(())),
         (b'X', length) => syntax_error(channel, length).map(Err),
@@ -66,8 +67,8 @@ pub(super) fn check(source: &[u8]) -> Result<(), Failure> {
     })?
 }
 
-/// Runs a script with its keys and arguments. As in Redis, one that fails keeps what it has changed until then. One that
-/// meets a bound changes nothing.
+/// Runs a script with its keys and arguments. As in Redis, a script that fails keeps the changes that it has
+/// made until then. A script that exceeds a limit changes nothing.
 pub(super) fn run(
     view: &mut View<'_>,
     source: &[u8],
@@ -82,7 +83,7 @@ pub(super) fn run(
     if time.is_zero() || instructions == 0 {
         return Err(Failure::from(TOO_LONG).into());
     }
-    // The generator has 48 bits.
+    // The script's random number generator has a state of 48 bits.
     let seed = view.seed >> 16;
     let request = |channel: &mut Channel| {
         channel.put_text(b'R', source);
@@ -108,12 +109,12 @@ pub(super) fn run(
     if outcome == Err(TOO_LONG) {
         view.allowance.instructions = 0;
     }
-    let outcome = outcome.inspect_err(|_| view.go_back());
+    let outcome = outcome.inspect_err(|_| view.roll_back());
     Ok(outcome.map_err(Failure::from)??)
 }
 
-/// Sends a request to the interpreter of this thread, and has the `rest` of the conversation, which uses up
-/// `time`. If that fails, it ends the process.
+/// Sends a request to this thread's interpreter, and then calls `rest` for the remaining exchanges. Subtracts
+/// the time used from `time`. If an exchange fails, the interpreter's process is ended.
 fn converse<T>(
     time: &mut Duration,
     request: impl Fn(&mut Channel),
@@ -128,7 +129,7 @@ fn converse<T>(
         }
     };
     let sent = match KEPT.take().map(send) {
-        // Somebody may have ended it while it was idle.
+        // Start an interpreter if there is none, or if somebody has killed it while it was idle.
         None | Some(Err(BROKEN)) => Process::start().or(Err(NO_INTERPRETER)).and_then(send),
         Some(sent) => sent,
     };
@@ -148,7 +149,7 @@ fn converse<T>(
 }
 
 impl Running<'_, '_> {
-    /// Answers the questions of the script until it has ended. The inner error is one of the script itself.
+    /// Answers the script's requests until it has ended. The inner error is an error of the script itself.
     fn serve(&mut self, channel: &mut Channel) -> Result<Result<Answer, Failure>, Ended> {
         loop {
             let answer = match channel.take()? {
@@ -179,7 +180,8 @@ impl Running<'_, '_> {
         }
     }
 
-    /// The answer to a command. `None` if the run has to be abandoned.
+    /// Executes a command of the script, and returns its answer. Returns `None` if the run has to be
+    /// abandoned.
     fn execute(&mut self, words: &[Bytes]) -> Result<Option<Answer>, Ended> {
         match call(self.view, words, self.may_write) {
             Ok(_) if !self.view.fits() => Err(TOO_LARGE_TRANSACTION),
@@ -189,11 +191,11 @@ impl Running<'_, '_> {
         }
     }
 
-    /// Notes that a command needs these keys. While the run looks ahead, returns the answer that it would
-    /// have without them.
+    /// Records that a command needs these missing keys. While the run looks ahead, returns the answer that
+    /// the command would have if the keys did not exist.
     fn guess(&mut self, words: &[Bytes], keys: Vec<(Bytes, Detail)>) -> Option<Answer> {
         if let Some((first, _)) = self.missing.first() {
-            // The name may come from a wrong guess, so it must not make the request fail.
+            // The key may come from a wrong guess, so an invalid one must not make the request fail.
             let is_valid = |key: &Bytes| {
                 key.len() <= KEY_BYTES_MAX && Partition::of_key(key) == Partition::of_key(first)
             };
@@ -212,7 +214,7 @@ impl Running<'_, '_> {
     }
 }
 
-/// A command of a script.
+/// Executes a command that a script has called, if scripts may use it.
 fn call(view: &mut View<'_>, words: &[Bytes], may_write: bool) -> Result<Answer, Stop> {
     if words.is_empty() {
         return Err(Failure::error("Please specify at least one argument for this redis lib call").into());
@@ -248,7 +250,7 @@ fn syntax_error(channel: &mut Channel, length: f64) -> Result<Failure, Ended> {
     )))
 }
 
-/// The error of a script that has failed with this value.
+/// Converts the value with which a script has failed into an error.
 fn thrown(value: Answer) -> Failure {
     match value {
         Answer::Failed(failure) => failure,

@@ -1,19 +1,19 @@
-//! Scripts in Lua. A script is a function of what it sees of the keys, as every command is: see `keyspace`. So it may
-//! run several times, and what it changes is one conditional transaction.
+//! Scripts in Lua. A script is a function of what it sees of the keys, as every command is: see `keyspace`.
+//! So it may run several times, and what it changes is one conditional transaction.
 //!
 //! A script that runs again draws the same random numbers, but sees a later `TIME`. A key that is not in
-//! `KEYS` must be in the same partition, and may cost another run. If 32 rounds of reads find no one moment
+//! `KEYS` must be in the same partition, and may cost another run. If 32 rounds of reads find no single state
 //! for a read-only script, a log entry confirms its reads. With the role `read`, the script goes on reading
 //! instead, and fails with `TRYAGAIN` at the request timeout.
 //!
-//! Lua runs in a child process, so a script or a bug of Lua can end only that. The folder `lua/` of the crate
-//! has its program.
+//! Lua runs in a child process, so a script or a bug of Lua can crash only that process. The folder `lua/` of
+//! the crate has its program.
 //!
 //! - `interpreter.rs` runs a script there and executes its commands, within `bounds.rs`; `shebang.rs` reads
 //!   `#!lua`
 //! - `process.rs` starts and ends the child; `threads.rs` waits for it, as long as `timer.rs` allows
-//! - `channel.rs`: what the two say; `values.rs`: answers in those terms; `numbers.rs`: how Redis writes a
-//!   number
+//! - `channel.rs`: the protocol between the two processes; `values.rs`: commands and answers in that
+//!   protocol; `numbers.rs`: how Redis writes a number
 //! - `cache.rs`: the scripts that this process knows
 
 mod bounds;
@@ -97,7 +97,8 @@ impl Connection {
         Ok(())
     }
 
-    /// Makes an `EVAL` or an `EVAL_RO` of a call whose script is known. Keeps a new script, if the client may write.
+    /// Rewrites a call of a cached script into `EVAL` or `EVAL_RO` with the script's source. Adds a new
+    /// script to the cache, if the client may write.
     pub(crate) async fn resolve_script(&mut self, words: &mut [Bytes]) -> Result<(), Failure> {
         if is(&EVAL, &words[0]) || is(&EVAL_RO, &words[0]) {
             let may_keep = match self.is_writer {
@@ -124,7 +125,7 @@ impl Connection {
     }
 }
 
-/// [`Connection::resolve_script`] has seen these words.
+/// Executes `EVAL` and its variants. [`Connection::resolve_script`] must have rewritten `words` before.
 fn evaluate(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
     let count = decimal(&words[2]).ok_or_else(Failure::not_an_integer)?;
     let count = usize::try_from(count).map_err(|_| Failure::error("Number of keys can't be negative"))?;
@@ -138,7 +139,7 @@ fn evaluate(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
     if writes == Some(true) && !may_write {
         return Err(Failure::error("Can not execute a script with write flag using *_ro command.").into());
     }
-    // Otherwise it would begin again for each of them.
+    // Read all declared keys first. Otherwise the script would start again for each of them.
     view.need(keys, Detail::Value)?;
     interpreter::run(view, source, [keys, arguments], may_write)
 }

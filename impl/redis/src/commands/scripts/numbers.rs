@@ -4,7 +4,7 @@
 /// Up to here, a whole number is written with all its digits.
 const WHOLE_MAX: f64 = (1_u64 << 62) as f64;
 
-/// As the word of a command.
+/// Formats `number` as a word of a command.
 pub(super) fn as_word(number: f64) -> String {
     if number.fract() == 0.0 && number.abs() <= WHOLE_MAX {
         return (number as i64).to_string();
@@ -30,7 +30,7 @@ pub(super) fn as_word(number: f64) -> String {
     }
 }
 
-/// As an answer of the type "double".
+/// Formats `number` as an answer of the type "double".
 pub(super) fn as_double(number: f64) -> String {
     if number.is_nan() || number == 0.0 {
         return number.to_string().to_lowercase();

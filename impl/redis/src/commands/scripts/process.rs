@@ -1,6 +1,6 @@
-//! The child process in which Lua runs. This crate carries its program, so it needs no installed file, and
-//! does not depend on which executable the server is a part of. Each command of a script is one exchange, so the
-//! child sees only what its script asks for.
+//! The child process in which Lua runs. This crate embeds the child's program, so it needs no installed file,
+//! and does not depend on which executable the server is a part of. Each command of a script is one exchange,
+//! so the child sees only what its script asks for.
 
 use super::bounds::{BROKEN, Ended, TOO_LONG, TOO_MUCH_MEMORY};
 use super::channel::Channel;
@@ -21,11 +21,11 @@ use std::time::Duration;
 
 const NAME: &str = "katakv-lua";
 const START_TIMEOUT: Duration = Duration::from_secs(5);
-/// How often a program that is busy is tried again.
+/// How often the start is retried while the program's file is busy.
 const BUSY_INTERVAL: Duration = Duration::from_millis(2);
-/// What `build.rs` has made of the C in `lua/`.
+/// The executable that `build.rs` has compiled from the C code in `lua/`.
 const PROGRAM: &[u8] = include_bytes!(env!("KATAKV_LUA"));
-/// The rest of the program. A part may use those before it.
+/// The Lua parts of the program. A part may use those before it.
 const PARTS: [(&str, &str); 3] = [
     ("values", include_str!("../../../lua/values.lua")),
     ("sandbox", include_str!("../../../lua/sandbox.lua")),
@@ -54,7 +54,7 @@ impl StartFailure {
         }
     }
 
-    /// Writes the failure to the log, with the `error` that has shown it.
+    /// Logs this failure with the `error` that has shown it, and returns the failure.
     pub(super) fn noted(self, error: impl Display) -> StartFailure {
         static COUNTS: [AtomicU64; 5] = [const { AtomicU64::new(0) }; 5];
         let advice = match self {
@@ -71,14 +71,15 @@ impl StartFailure {
     }
 }
 
-/// Dropping it ends the process. On Linux, so does the end of the thread that has started it.
+/// A running interpreter. Dropping this value ends the process. On Linux, so does the end of the thread that
+/// has started it.
 pub(super) struct Process {
     pub(super) child: Child,
     pub(super) channel: Channel,
 }
 
 impl Process {
-    /// Returns when the process is ready for a script. The log gets the cause of a failure.
+    /// Starts an interpreter, and returns when it is ready for a script. The cause of a failure is logged.
     pub(super) fn start() -> Result<Process, StartFailure> {
         let spawned = Process::from_memory().or_else(|first| match StartFailure::of(&first) {
             StartFailure::Forbidden => Process::from_temporary_file().map_err(|second| {
@@ -100,7 +101,8 @@ impl Process {
         Ok(process)
     }
 
-    /// Returns whether the process is confined to the system calls of `confine.c`.
+    /// Sends the Lua parts of the program to the process. Returns whether the process is confined to the
+    /// system calls of `confine.c`.
     pub(super) fn load(&mut self) -> Result<bool, Ended> {
         let version = format!("return '{REDIS_VERSION}'");
         for (name, source) in [("version", version.as_str())].into_iter().chain(PARTS) {
@@ -145,20 +147,20 @@ impl Process {
         Process::spawn_with(program, thread::sleep)
     }
 
-    /// Calls `sleep` whenever the file of the program is busy.
+    /// Spawns `program`, and calls `sleep` before each retry while its file is busy.
     pub(super) fn spawn_with(program: &Path, mut sleep: impl FnMut(Duration)) -> io::Result<Process> {
         let (mut channel, [input, output]) = Channel::open(START_TIMEOUT)?;
         let mut command = Command::new(program);
         command
             .arg0(NAME)
             .env_clear()
-            // Ctrl-C is for the server, which still finishes its requests.
+            // Keep Ctrl-C away from the child: it is for the server, which still finishes its requests.
             .process_group(0)
             .stdin(OwnedFd::from(input))
             .stdout(OwnedFd::from(output))
             .stderr(Stdio::null());
         // If another thread has forked while the program was written, its child has the file open for writing
-        // until it executes. For so long, nobody can execute the file.
+        // until it executes. Until then, nobody can execute the file.
         let mut waited = Duration::ZERO;
         let child = loop {
             match command.spawn() {
@@ -178,7 +180,8 @@ impl Process {
         self.child.wait().ok()
     }
 
-    /// Ends the process. If it has ended by itself at a bound, that is the better reason.
+    /// Kills the process, and returns why the script has ended. That is `why`, unless the process has already
+    /// exited at one of its limits.
     pub(super) fn end(mut self, why: Ended) -> Ended {
         let status = self.kill();
         match status.and_then(|status| status.code()) {
@@ -194,7 +197,8 @@ impl Process {
     }
 }
 
-/// Counts an event. The log has a line after 1, 2, 4, 8, ... of them: clients must not fill it.
+/// Counts an event, and returns the count if it is to be logged: after 1, 2, 4, 8, ... events, so that
+/// clients cannot flood the log.
 fn count_for_log(count: &AtomicU64) -> Option<u64> {
     Some(count.fetch_add(1, Ordering::Relaxed) + 1).filter(|times| times.is_power_of_two())
 }

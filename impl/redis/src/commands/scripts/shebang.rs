@@ -3,7 +3,8 @@
 use crate::commands::shown;
 use crate::failure::Failure;
 
-/// Returns whether that line lets the script write, if there is one, and the code. This keeps its line numbers.
+/// Parses the shebang line. Returns whether it lets the script write, or `None` without such a line, and the
+/// script's code. The code keeps its line numbers.
 pub(super) fn read(source: &[u8]) -> Result<(Option<bool>, &[u8]), Failure> {
     if !source.starts_with(b"#!") {
         return Ok((None, source));

@@ -21,21 +21,22 @@ use tokio::time::{Instant, sleep, timeout};
 
 /// How many scripts run at the same time.
 const RUNNING_MAX: usize = 4;
-/// How many threads wait for work. Starting an interpreter takes longer than most scripts.
+/// How many idle threads are kept, because starting an interpreter takes longer than most scripts.
 const IDLE_MAX: usize = 8;
 /// How often a script tries again to get a thread and an interpreter.
 const RETRY_INTERVAL: Duration = Duration::from_millis(5);
 
 pub(crate) struct Threads {
     running: Arc<Semaphore>,
-    /// The one that has worked last comes last.
+    /// The idle threads, the most recently used one last.
     idle: Arc<Mutex<Vec<Thread>>>,
-    /// One thread starts at a time. Two could each take the task that the other's interpreter needs.
+    /// Lets only one thread start at a time. Two threads could each take the task that the other's
+    /// interpreter needs.
     starting: Semaphore,
     start_interpreter: fn() -> Result<(), StartFailure>,
 }
 
-/// The thread and its interpreter end when this is dropped.
+/// A handle of a script thread. The thread and its interpreter end when the last clone is dropped.
 #[derive(Clone)]
 struct Thread {
     token: Option<AccessToken>,
@@ -54,7 +55,8 @@ impl Default for Threads {
 }
 
 impl Threads {
-    /// Does `work` on a thread of this access token. Fails if it cannot begin `within` this time.
+    /// Runs `work` on a thread that belongs to this access token. Fails if the work cannot begin `within`
+    /// this time.
     pub(crate) async fn run<T: Send + 'static>(
         &self,
         token: Option<AccessToken>,
@@ -101,7 +103,8 @@ impl Threads {
         result.await.map_err(|_| no_thread())
     }
 
-    /// `None` if the system allows no more tasks. The idle threads of other tokens then give up theirs.
+    /// Returns an idle thread of `token`, or starts a new one. If the system allows no more tasks, this ends
+    /// the idle threads of other tokens, and returns `None`.
     async fn idle_or_new(&self, token: Option<AccessToken>) -> Option<Thread> {
         if let Some(thread) = self.take_idle(token) {
             return Some(thread);
@@ -122,7 +125,8 @@ impl Threads {
 }
 
 impl Thread {
-    /// `None` if the system allows no more tasks. The script reports any other failure to start.
+    /// Starts a thread with its interpreter. Returns `None` if the system allows no more tasks. Any other
+    /// failure to start is reported when the script runs.
     async fn start(
         token: Option<AccessToken>,
         start_interpreter: fn() -> Result<(), StartFailure>,

@@ -2,8 +2,8 @@
 //!
 //! Each command of a script wakes two processes, and on a busy machine each of them may wait milliseconds for
 //! a processor. A script with some hundred commands must not fail because of that. So whenever the
-//! interpreter has said something, the time in which neither has computed is given back. An interpreter that
-//! stays silent gets nothing back.
+//! interpreter sends something, the script gets back the time in which neither process has computed. An
+//! interpreter that stays silent gets nothing back.
 
 use std::time::Duration;
 use tokio::time::Instant;
@@ -12,11 +12,11 @@ use tokio::time::Instant;
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(10);
 
 pub(super) struct Timer {
-    /// By the clock of the runtime, which in a simulation stands still meanwhile.
+    /// The deadline by the runtime's clock, which in a simulation stands still while a script runs.
     deadline: Instant,
     child: Option<u32>,
     sampled_at: Instant,
-    /// The processor time of the child and of this thread until then, if the system says it.
+    /// The processor time of the child and of this thread as of `sampled_at`, if the system reports it.
     computed: Option<Duration>,
 }
 
@@ -35,7 +35,7 @@ impl Timer {
         self.sample();
     }
 
-    /// The next request has this much time.
+    /// Sets the deadline of the next request to `time` from now.
     pub(super) fn set(&mut self, time: Duration) {
         if self.sampled_at.elapsed() >= SAMPLE_INTERVAL {
             self.sample();
@@ -47,9 +47,11 @@ impl Timer {
         self.deadline - Instant::now()
     }
 
-    /// The interpreter has said something.
+    /// Extends the deadline by the time in which neither process has computed. Call this when the interpreter
+    /// has sent something.
     pub(super) fn note_progress(&mut self) {
-        let (passed, before) = (self.sampled_at.elapsed(), self.computed);
+        let passed = self.sampled_at.elapsed();
+        let before = self.computed;
         if passed < SAMPLE_INTERVAL {
             return;
         }
@@ -70,7 +72,7 @@ impl Timer {
 fn processor_time(task: &str) -> Option<Duration> {
     let figures = std::fs::read_to_string(format!("/proc/{task}/schedstat")).ok()?;
     let nanoseconds = figures.split(' ').next()?.parse().ok()?;
-    // A kernel that does not count says zero.
+    // A kernel that does not count processor time reports zero.
     (nanoseconds > 0).then(|| Duration::from_nanos(nanoseconds))
 }
 

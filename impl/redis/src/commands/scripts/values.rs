@@ -15,9 +15,9 @@ use crate::failure::Failure;
 use katakv_core::Bytes;
 use katakv_listener::bounds::CLIENT_FRAME_BYTES_MAX;
 
-/// A table may contain itself.
+/// How deeply an answer may be nested. A Lua table may contain itself.
 const DEPTH_MAX: usize = 32;
-/// Lua passes no more to a function.
+/// The most arguments that Lua passes to a function.
 const WORDS_MAX: usize = 1 << 16;
 
 impl Channel {
@@ -42,7 +42,7 @@ impl Channel {
         }
     }
 
-    /// The words of a command, which is no larger than one of a client.
+    /// Reads the `count` words of a script's command, which may be no larger than a client's command.
     pub(super) fn take_words(&mut self, count: usize) -> Result<Vec<Bytes>, Ended> {
         if count > WORDS_MAX {
             return Err(TOO_LARGE_COMMAND);
@@ -59,7 +59,7 @@ impl Channel {
         (0..count).map(word).collect()
     }
 
-    /// What a script returns. Its memory is taken from `room`.
+    /// Reads the value that a script has returned. Its memory is subtracted from `room`.
     pub(super) fn take_answer(&mut self, depth: usize, room: &mut usize) -> Result<Answer, Ended> {
         let (tag, number) = self.take()?;
         let size = number as usize;

@@ -215,7 +215,7 @@ async fn commands_that_need_no_node_are_answered() {
     let loaded = connection.ask("SCRIPT LOAD return").await;
     let exists = format!("SCRIPT EXISTS 0 {}", &loaded[4..]);
     let gateway = Arc::clone(&connection.gateway);
-    let [_stays, leaves] = [(); 2].map(|()| Member::of(&gateway.statistics.waiting));
+    let [_stays, leaves] = [(); 2].map(|()| GaugeGuard::of(&gateway.statistics.waiting));
     drop(leaves);
     for (command, expected) in [
         ("SCRIPT LOAD (", "-ERR Error compiling"),
