@@ -1,9 +1,9 @@
-//! What to tell a user whose search was stopped.
+//! Advice for a user whose search has stopped at a limit.
 
 use crate::progress::memory_mib_max;
 use katakv_model_actors::{Disks, NetworkKind, Scope, Start, Stop, scopes};
 
-/// The limit of `stop` that a search with these figures has reached, in words.
+/// Names the limit of `stop` that a search with these figures has reached, if any.
 pub fn exceeded(stop: &Stop, unique: usize, seconds: f64, memory_mib: u64) -> Option<String> {
     if memory_mib > memory_mib_max(stop) {
         Some(format!("the memory limit of {} MiB", memory_mib_max(stop)))
@@ -14,8 +14,8 @@ pub fn exceeded(stop: &Stop, unique: usize, seconds: f64, memory_mib: u64) -> Op
     }
 }
 
-/// Ways to make `scope` smaller, each after a comma. The keys that the user has set come first. A search without a
-/// failover says little, so that way comes last.
+/// Suggests ways to make `scope` smaller, each preceded by a comma. The keys that the user has set come
+/// first. `epochs=1` comes last, because a search without a failover shows little.
 pub fn smaller_bounds(scope: &Scope) -> String {
     let by_growth = [
         ("heartbeats", scope.heartbeats.into(), 0),

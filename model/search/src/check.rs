@@ -65,40 +65,41 @@ pub(crate) fn run_watched(
     }
     if !options.coverage {
         let cluster = Cluster::new(scope, &Correct).with_refinement();
-        return beyond_the_proof(cluster, |cluster| search(cluster, &Correct));
+        return search_past_departure(cluster, |cluster| search(cluster, &Correct));
     }
-    // Rules are `'static`, and these take a few hundred bytes.
+    // Rules must be `'static`. This leaks only a few hundred bytes.
     let coverage: &'static Coverage = Box::leak(Box::default());
     let mut cluster = Cluster::new(scope, coverage)
         .with_all_witnesses()
         .with_refinement();
     cluster.watchers.push(Box::new(coverage));
     // What happens after the search does not count as covered.
-    let mut report = beyond_the_proof(cluster, |cluster| search(cluster, &Correct))?;
+    let mut report = search_past_departure(cluster, |cluster| search(cluster, &Correct))?;
     report.coverage = Some(coverage.seen(witnesses::bits(report.shown.iter().copied())));
     Ok(report)
 }
 
-/// The same under any rules.
+/// Like [`run`], but checks `cluster`, which may have any rules.
 pub fn run_cluster(
     cluster: Cluster,
     options: SearchOptions,
     mut progress: impl FnMut(Stage) + Send,
 ) -> ScopeReport {
-    let Ok(report) = beyond_the_proof(cluster, |cluster| {
+    let Ok(report) = search_past_departure(cluster, |cluster| {
         let afterwards = Cluster::new(cluster.scope, cluster.rules);
         Ok::<_, Infallible>(search_and_explain(cluster, afterwards, options, &mut progress))
     });
     report
 }
 
-/// Has `search` search `cluster`. A step that leaves the proof ends that search, but says nothing about the
-/// other properties. So a second search then goes without the refinement check.
-fn beyond_the_proof<E>(
+/// Calls `search` on `cluster`. If a step fails the refinement check, calls it again without that check. Such
+/// a step ends the first search, but says nothing about the other properties.
+fn search_past_departure<E>(
     cluster: Cluster,
     mut search: impl FnMut(Cluster) -> Result<ScopeReport, E>,
 ) -> Result<ScopeReport, E> {
-    let (mut scope, rules) = (cluster.scope, cluster.rules);
+    let mut scope = cluster.scope;
+    let rules = cluster.rules;
     let checking = cluster.fresh();
     let first = search(cluster)?;
     let departure = first.counterexample.as_ref().and_then(|path| {
@@ -166,7 +167,8 @@ fn search_and_explain(
     report
 }
 
-/// The scope of the whole design must show its scenario, like a witness. Other bounds and constraints lift both.
+/// Requires the scope `whole-design` to show its scenario, as if that were a witness. With the user's own
+/// bounds or constraints, neither the witnesses nor the scenario are required.
 fn require_scenario(report: &mut ScopeReport, rules: &'static DynRules) {
     let scope = report.scope;
     if report.exhausted && scope.name == WHOLE_DESIGN.scope && !scope.shows.is_empty() {
@@ -315,7 +317,8 @@ pub fn exhaust(cluster: Cluster, threads: usize, mut progress: impl FnMut(Progre
     }
 }
 
-/// What a search has observed, without what only the search itself knows.
+/// A report of what the watchers of `cluster` have observed. The caller fills in what only the search knows,
+/// such as its counts of states and its counterexample.
 fn report(cluster: &Cluster, started: Instant) -> ScopeReport {
     let witnessed = cluster.observed.witnessed.bits();
     let shown = witnesses::names(witnessed);

@@ -13,13 +13,13 @@ use katakv_model_trace::{Claimed, Question, Trace};
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-/// Among so many states, a shortest counterexample is looked for.
+/// The most states that the search for a shortest counterexample visits.
 const SHORTEST_AMONG: usize = 300_000;
 
 /// What the searches of several scopes have found for a user's own question.
 #[derive(Default)]
 pub struct OwnReport {
-    /// One for each property of the user.
+    /// The outcome of each of the user's properties.
     pub always: Vec<Outcome>,
     /// What the search of each scope has reached.
     pub reached: Vec<Reached>,
@@ -27,8 +27,8 @@ pub struct OwnReport {
     pub with_long_path: BTreeSet<&'static str>,
 }
 
-/// Searches `scope`. A violation of one of `own` ends the search. If the user has other properties, an
-/// exhaustive search then begins again with those, after `found_early` has got the violation.
+/// Searches `scope`. A violation of one of the user's properties ends the search. If an exhaustive search has
+/// other such properties left, it passes the violation to `found_early`, and starts again with the others.
 ///
 /// # Errors
 /// Why an expression cannot be evaluated, with the path; or which step of the trace is not possible.
@@ -43,7 +43,9 @@ pub fn run(
     // The built-in scopes are known to recover under the correct rules, and a constraint only removes states.
     let is_known_to_recover = mutant.is_none() && scopes::names().contains(&scope.name);
     let may_be_stuck = scope.recoverability && !is_known_to_recover;
-    let (mut scope, spent, mut found) = (own.fit(scope), Spent::default(), OwnReport::default());
+    let mut scope = own.fit(scope);
+    let spent = Spent::default();
+    let mut found = OwnReport::default();
     let cluster = move || Cluster::new(scope, mutant.map_or(&Correct, |mutant| mutant.rules));
     // Removes from `own`, and returns, the user's property that is violated at the end of `trace`.
     let take_violated = |own: &mut Own, trace: &Trace| {
@@ -82,7 +84,7 @@ pub fn run(
         };
         let violation = outcome(&*property, &own, &report, End::Violated(trace));
         if report.walks.is_some() || own.always.is_empty() {
-            // The names of a report are static, and this happens once in a search.
+            // A report holds `'static` names. This leaks only once per search.
             report.violated.push(format!("`{}`", property.text()).leak());
             found.always.push(violation);
             break report;
@@ -126,8 +128,8 @@ pub fn run(
     Ok((report, found))
 }
 
-/// Replaces `path`, which violates one of `own`, by a shortest such path. If that search gives up, removes the steps
-/// that the violation does not need, and returns false.
+/// Replaces `path`, which violates one of the user's properties, by a shortest such path. If that search
+/// gives up, only removes the steps that the violation does not need, and returns false.
 ///
 /// # Errors
 /// As [`Own::watch`].

@@ -1,8 +1,8 @@
-//! Which call of [`Rules`] a mutant answers differently from the correct protocol, as a question with both
-//! answers.
+//! Finds the call of [`Rules`] that a mutant answers differently from the correct protocol, and words it as a
+//! question with both answers.
 //!
-//! `Watched` stands in for the mutant's rules. It passes each call on, and notes those whose answer is not
-//! the correct one.
+//! `Watched` stands in for the mutant's rules. It forwards each call, and records the calls with a wrong
+//! answer.
 
 use crate::trigger::Comparison;
 use katakv_core::{
@@ -17,14 +17,14 @@ use std::cell::RefCell;
 #[derive(Clone, PartialEq)]
 pub struct Decision {
     method: &'static str,
-    /// Words that follow “decides”.
+    /// The question, as words that can follow “decides”.
     question: String,
     wrong: String,
     right: String,
 }
 
 impl Decision {
-    /// The wrong decision, which begins with `subject`, and the correct one.
+    /// Two texts: the wrong decision, which begins with `subject`, and the correct answer.
     pub fn told(&self, subject: &str) -> [String; 2] {
         let Decision {
             method,
@@ -39,9 +39,8 @@ impl Decision {
     }
 }
 
-/// The first wrong decision in `run` whose correction changes the result of `run`. `run` gets a cluster like
-/// `mutant`.
-/// There is none if the mutant changes something around the core.
+/// Calls `run` with a cluster like `mutant`, and returns the first wrong decision whose correction changes
+/// the result. Returns `None` if the mutant's bug is outside the core's rules.
 pub fn decisive<T: PartialEq>(mutant: &Cluster, run: impl Fn(&Cluster) -> T) -> Option<Decision> {
     let watched = |corrected: Vec<Decision>| {
         let rules = mutant.rules;
@@ -55,7 +54,7 @@ pub fn decisive<T: PartialEq>(mutant: &Cluster, run: impl Fn(&Cluster) -> T) -> 
         (result, WATCH.with_borrow(|watch| watch.wrong.clone()))
     };
     let (result, wrong) = watched(Vec::new());
-    // Two wrong answers may each be enough, so they are corrected one more at a time.
+    // Either of two wrong answers may cause the result alone, so each try corrects one more of them.
     let count = (1..=wrong.len()).find(|count| watched(wrong[..*count].to_vec()).0 != result)?;
     Some(wrong[count - 1].clone())
 }
@@ -70,7 +69,7 @@ fn counted(counter: Counter) -> &'static str {
     }
 }
 
-/// What a replica with this fault does.
+/// Describes what a replica with this fault does, as words that can follow “whether”.
 fn legacy(fault: Legacy) -> &'static str {
     match fault {
         Legacy::TrustsEmptyDisk => {
@@ -103,7 +102,8 @@ struct Watch {
 }
 
 thread_local! {
-    /// Rules are `'static` and shared, so they cannot own what one explanation notes.
+    /// The state of `Watched`. Rules are `'static` and shared, so they cannot own the state of one
+    /// explanation.
     static WATCH: RefCell<Watch> = RefCell::new(Watch {
         rules: &Correct,
         corrected: Vec::new(),
@@ -121,7 +121,8 @@ fn decide<T: PartialEq>(
     words: impl Fn(&T) -> String,
 ) -> T {
     let rules = WATCH.with_borrow(|watch| watch.rules);
-    let (given, correct) = (call(rules.rules()), call(&Correct));
+    let given = call(rules.rules());
+    let correct = call(&Correct);
     if given == correct {
         return given;
     }
@@ -142,8 +143,8 @@ fn decide<T: PartialEq>(
     })
 }
 
-/// For each method of [`Rules`]: how an answer is put in words, and the question as the arguments of
-/// `format!`.
+/// Implements [`Rules`] for `Watched` and `Comparison`. Each row has a method, a function that words its
+/// answer, and its question as the arguments of `format!`.
 macro_rules! questions {
     ($($method:ident($($name:ident: $type:ty),*) -> $answer:ty = $words:expr, ($($question:tt)*);)*) => {
         // A method that is left out would get the correct answer, whatever the mutant says.

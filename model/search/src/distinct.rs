@@ -1,7 +1,7 @@
 //! Several paths to a goal that differ in more than the names of nodes and the order of steps.
 //!
-//! A breadth-first search meets the goal again and again, mostly on the first path with one more step that
-//! has nothing to do with it. So *direct* paths are preferred: those from which no step can be left out.
+//! A breadth-first search reaches the goal many times, mostly by the first path plus one irrelevant step. So
+//! this search prefers *direct* paths, from which no step can be left out.
 
 use crate::find::{self, Answer, Goal};
 use crate::progress::Progress;
@@ -12,14 +12,14 @@ use katakv_model_actors::{Action, Cluster, Renaming, State};
 use std::collections::HashSet;
 use std::convert::Infallible;
 
-/// Once there are enough paths with needless steps, direct ones are looked for among so many more states.
+/// How many more states are searched for direct paths, once there are enough paths counting indirect ones.
 const STATES_BEYOND: usize = 100_000;
 
 /// What a search has found.
 pub struct Paths {
     /// The shortest path comes first, then the other direct ones, and then those with needless steps.
     pub paths: Vec<Vec<Action>>,
-    /// How many of them are direct.
+    /// How many of the paths are direct.
     pub direct: usize,
     /// Why the search has ended. It is `Found` if there are enough paths.
     pub end: Answer,
@@ -30,12 +30,14 @@ pub fn paths(cluster: &Cluster, goal: Goal, count: usize, progress: impl FnMut(&
     let replay = Replay {
         cluster,
         goal,
-        outset: cluster.outset(),
+        start_state: cluster.outset(),
     };
-    let symmetries = Vec::from_iter(replay.outset.symmetries());
+    let symmetries = Vec::from_iter(replay.start_state.symmetries());
     let shape_of = |path: &[Action]| shape(&path[cluster.prefix.len()..], &symmetries);
-    let (mut direct, mut padded) = (Vec::new(), Vec::<Vec<Action>>::new());
-    let (mut direct_shapes, mut padded_shapes) = (HashSet::new(), HashSet::new());
+    let mut direct = Vec::new();
+    let mut padded = Vec::<Vec<Action>>::new();
+    let mut direct_shapes = HashSet::new();
+    let mut padded_shapes = HashSet::new();
     let mut states_left = STATES_BEYOND;
     let is_enough = |met: &Visit<'_>| {
         let is_goal = goal.is_met(cluster, met);
@@ -57,7 +59,7 @@ pub fn paths(cluster: &Cluster, goal: Goal, count: usize, progress: impl FnMut(&
         if met.is_new && direct.len() + padded.len() >= count {
             states_left -= 1;
         }
-        // Every other path would only go on from a goal that is reached at once.
+        // If the first state is already a goal, every other path would only continue from it.
         let is_at_once = is_goal && met.step.is_none();
         Ok::<_, Infallible>(direct.len() == count || states_left == 0 || is_at_once)
     };
@@ -82,12 +84,12 @@ fn shape(steps: &[Action], symmetries: &[Renaming]) -> u64 {
 struct Replay<'a> {
     cluster: &'a Cluster,
     goal: Goal,
-    outset: State,
+    start_state: State,
 }
 
 impl Replay<'_> {
-    /// Whether the goal is still reached if one of `steps` is left out, with those that are not possible
-    /// without it.
+    /// Whether the goal is still reached without one of `steps`. Later steps that this makes impossible are
+    /// skipped too.
     fn has_needless_step(&self, steps: &[Action]) -> bool {
         (0..steps.len()).rev().any(|left_out| {
             let others = steps[..left_out].iter().chain(&steps[left_out + 1..]);
@@ -96,7 +98,7 @@ impl Replay<'_> {
     }
 
     fn is_reached_by<'a>(&self, mut steps: impl Iterator<Item = &'a Action>) -> bool {
-        let mut state = self.outset.clone();
+        let mut state = self.start_state.clone();
         steps.any(|action| {
             let mut enabled = Vec::new();
             self.cluster.enabled(&state, &mut enabled);

@@ -1,4 +1,4 @@
-//! Classes of steps: what the coverage tables count by.
+//! The classes of steps that the coverage tables count.
 
 use katakv_model_actors::{Action, StoreAfterCrash};
 use serde::{Serialize, Serializer};
@@ -22,7 +22,7 @@ pub enum EdgeClass {
     Router,
     /// A clock advances, or keys expire.
     Time,
-    /// An operator wants other members.
+    /// An operator asks for a membership change.
     Move,
 }
 
@@ -77,7 +77,7 @@ impl fmt::Display for EdgeClass {
     }
 }
 
-/// In JSON as in the tables.
+/// JSON uses the same text as the tables.
 impl Serialize for EdgeClass {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_str(self)

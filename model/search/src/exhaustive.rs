@@ -13,7 +13,7 @@ pub(crate) struct Exhaustive {
 }
 
 impl Exhaustive {
-    /// `None` if the search of `cluster` has not expanded each state, or has dropped a step.
+    /// Returns `None` if the search of `cluster` has not expanded every reached state, or has dropped a step.
     pub(crate) fn of(cluster: &Cluster, reached: usize, expanded: usize) -> Option<Exhaustive> {
         let has_gaps = cluster.observed.has_gaps.load(Ordering::Relaxed);
         (reached == expanded && !has_gaps).then_some(Exhaustive { states: reached })

@@ -1,8 +1,10 @@
-//! What Stateright's Explorer needs around a [`Cluster`]: pictures, and a boundary for its checker.
+//! Wraps a [`Cluster`] for Stateright's Explorer: adds pictures, and a boundary that limits the Explorer's
+//! checker.
 //!
-//! That checker takes the newest states of a long queue first, so it is not breadth-first, and it looks at its limit only
-//! after 1,500 states. So a breadth-first search goes ahead of it. If that search finds a violation, the boundary
-//! admits no deeper state, and admits the states on the way there only by a shortest path.
+//! That checker is not breadth-first, because it takes the newest states of a long queue first. It also
+//! checks its limit only after 1,500 states. So a breadth-first search runs before it. If that search finds a
+//! violation, the boundary admits no deeper state, and admits the states of the counterexample only along a
+//! shortest path.
 
 use crate::advice;
 use crate::find::{self, Answer, Goal, Tally};
@@ -21,16 +23,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
-/// Stands for the violated properties in a state that cannot be checked or expanded.
+/// Replaces the bit set of violated properties for a state that cannot be checked or expanded.
 const UNKNOWN: u64 = u64::MAX;
 
-/// Why a search has ended at a panic, or at an expression that takes too long.
+/// The reason that is reported when a panic, or an expression that takes too long, ends the search.
 const FAILED_STEP: &str = "could not compute a step";
 
-/// The breadth-first search gets one in so many parts of the time. It is so much faster than the checker that it still gets further.
+/// The breadth-first search gets the time limit divided by this number. It is so much faster than the checker
+/// that it still gets further.
 const LOOK_AHEAD_SHARE: u32 = 4;
 
-/// Draws the end of a path. It also gets the steps that can follow, of which `None` is one that the model ignores.
+/// Draws the end of a path. The arguments are the path and the steps that can follow it. `None` stands for a
+/// step that the model ignores.
 pub type Picture = Box<dyn Fn(&[Action], &[Option<Action>]) -> Option<String> + Send + Sync>;
 
 /// Wraps a cluster for the Explorer's checker, which has one thread.
@@ -44,11 +48,11 @@ pub struct Explored {
     states_max: usize,
     handle: Arc<Handle>,
     search: Mutex<Search>,
-    /// A first state takes an election to compute.
+    /// The initial states, cached because computing one takes an election.
     first: OnceLock<Vec<CheckedState>>,
 }
 
-/// What a page can do to the checker's search, and learn about it, beyond Stateright's own routes.
+/// Lets a page stop the checker's search and learn why it has ended, which Stateright's own routes cannot do.
 #[derive(Default)]
 pub struct Handle {
     /// Setting this flag ends the search.
@@ -59,18 +63,19 @@ pub struct Handle {
     pub own: Own,
 }
 
-/// A state, and the properties that it violates once the checker has asked.
+/// A state, and the properties that it violates. These are computed when the checker first asks.
 #[derive(Clone)]
 pub struct CheckedState {
     node: Arc<Node>,
     violated: OnceLock<u64>,
-    /// The next states, which [`Explored::check`] has computed, so that the checker need not compute them
-    /// again. It computes none once the boundary admits no more states.
+    /// The next states, kept so that the checker need not compute them again. [`Explored::check`] computes
+    /// them, unless the boundary admits no more states.
     successors: OnceLock<Vec<CheckedState>>,
 }
 
-/// A state at the end of one path. The Explorer takes the whole path to each state again before it checks that state. So a
-/// node keeps its ancestors alive, and each of them remembers where its steps lead.
+/// A state at the end of one path. The Explorer replays the whole path to each state before it checks that
+/// state. To make that cheap, a node keeps its ancestors alive, and each node caches the targets of its
+/// steps.
 struct Node {
     state: State,
     /// The number of steps that have led here.
@@ -94,16 +99,17 @@ pub struct Choice(Arc<[Step]>, usize);
 struct Search {
     /// Set when the checker begins.
     deadline: Option<(Instant, Deadline)>,
-    /// The states that the boundary has admitted.
+    /// How many states the boundary has admitted.
     admitted: usize,
     /// The digests of the states along a shortest counterexample, if one is known.
     shortest: Vec<u64>,
-    /// The number of the last of them that the boundary has admitted.
+    /// The index in `shortest` of the last state that the boundary has admitted.
     reached: usize,
 }
 
 impl Explored {
-    /// `own` watches `cluster`. With a `states_max` of 0, only time and memory limit the search.
+    /// Wraps `cluster`, which `own` must already watch. If `states_max` is 0, only time and memory limit the
+    /// search.
     pub fn new(
         mut cluster: Cluster,
         names: &[&'static str],
@@ -129,7 +135,7 @@ impl Explored {
         }
     }
 
-    /// The handle of this search, which outlives the move of the model into its checker.
+    /// A handle to this search. It stays usable after the model has moved into its checker.
     pub fn handle(&self) -> Arc<Handle> {
         Arc::clone(&self.handle)
     }
@@ -144,19 +150,21 @@ impl Explored {
         self.search.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The digests along a shortest counterexample, or none. It is an error if the search ends early for another reason
-    /// than `states_max` or its share of the time.
+    /// Runs the breadth-first search. Returns the digests along a shortest counterexample, or an empty list
+    /// if it finds none. Fails if the search ends early for any reason but `states_max` or its share of the
+    /// time.
     fn look_ahead(&self) -> Result<Vec<u64>, String> {
         // The checker then finds most steps of the actors in the caches of this cluster.
         let cluster = &self.cluster;
         let time_max = Duration::from_secs(cluster.scope.stop.seconds_max) / LOOK_AHEAD_SHARE;
-        let (began, mut is_at_limit) = (Instant::now(), false);
+        let began = Instant::now();
+        let mut is_at_limit = false;
         let mut goes_on = |so_far: &Tally| {
             is_at_limit = so_far.states == self.states_max || began.elapsed() >= time_max;
             !is_at_limit && !self.handle.is_stopped.load(Ordering::Relaxed)
         };
         let answer = find::tallied(cluster, &Goal::Violation, self.states_max, &mut goes_on);
-        // The checker has yet to meet a gap of its own.
+        // Forget the gaps of this search, so that they do not count as gaps of the checker's.
         cluster.observed.has_gaps.store(false, Ordering::Relaxed);
         match answer {
             Answer::Found(steps) => {
@@ -179,7 +187,7 @@ impl Explored {
         }
     }
 
-    /// Checks `state` unless that is done.
+    /// The properties that `state` violates, as bits. Checks the state on the first call.
     fn violated(&self, state: &CheckedState) -> u64 {
         *state.violated.get_or_init(|| {
             if self.has_failed.load(Ordering::Relaxed) {
@@ -214,7 +222,8 @@ impl Explored {
         {
             return Err(self.why_cut_off(began.elapsed().as_secs_f64(), memory::resident_mib()));
         }
-        // A step that fails shows only when it is taken. But most states wait in the queue until the boundary is closed.
+        // Compute the successors now, because a failing step shows only when it is taken. Skip that once the
+        // boundary is closed: most states wait in the queue until then.
         if search.admitted < self.states_max {
             state
                 .successors
@@ -226,12 +235,12 @@ impl Explored {
         Ok(0)
     }
 
-    /// Checks `state` unless that is done, and returns whether the search goes on from there.
+    /// Whether the search continues from `state`. Checks the state on the first call.
     fn goes_on_from(&self, state: &CheckedState) -> bool {
         self.violated(state) == 0 && !self.has_failed.load(Ordering::Relaxed)
     }
 
-    /// A panic in `work` leaves a gap in the search.
+    /// Runs `work`. If it panics, records a gap in the search and returns `None`.
     fn guarded<T>(&self, work: impl FnOnce() -> T) -> Option<T> {
         let result = guard_panic(work);
         let has_gaps = &self.cluster.observed.has_gaps;
@@ -239,10 +248,12 @@ impl Explored {
         result
     }
 
-    /// The node of `state`, to which a step has led from a parent unless it is the first.
+    /// Creates the node of `state`. `from` has its parent and the action from there, except for the first
+    /// state.
     fn node(&self, state: State, from: Option<(&Arc<Node>, &Action)>) -> Arc<Node> {
         let arrival = from.map(|(parent, action)| (&parent.state, action));
-        // A state is flagged both where an expression is false and where it has no value.
+        // A state is flagged if an expression is false or cannot be evaluated. Evaluate again to find out
+        // which.
         let evaluated = state
             .is_flagged()
             .then(|| self.handle.own.violated_in(&self.cluster, &state, arrival));
@@ -295,7 +306,8 @@ impl Model for Explored {
         self.first.get_or_init(first).clone()
     }
 
-    /// Only the checker's states are checked. So a path can still be followed after the search has stopped.
+    /// Stops only at states that the checker has checked. So the Explorer can still follow a path after the
+    /// search has stopped.
     fn actions(&self, state: &Self::State, choices: &mut Vec<Choice>) {
         let is_expanded = || self.goes_on_from(state) && state.successors.get().is_some();
         if state.violated.get().is_some() && !is_expanded() {
@@ -324,7 +336,7 @@ impl Model for Explored {
         Some(node.into())
     }
 
-    /// Only the checker asks, once for each state that it would count.
+    /// Only the checker calls this, once for each state that it would count.
     fn within_boundary(&self, state: &Self::State) -> bool {
         let (mut search, depth) = (self.search(), state.node.depth as usize);
         let digest = state.node.state.digest();
@@ -345,9 +357,9 @@ impl Model for Explored {
         is_within
     }
 
-    /// Without the last `always` property, Stateright would report a search with a gap as complete.
-    /// Stateright's `/.status` can express a stopped search only as a violation. So that property is violated
-    /// after "Stop" or at a limit, although the protocol is not wrong.
+    /// Adds the property "the search can go on", without which Stateright would report a search with a gap as
+    /// complete. Stateright's `/.status` can express a stopped search only as a violation. So that property
+    /// is violated after "Stop" or at a limit, although the protocol is not wrong.
     fn properties(&self) -> Vec<Property<Self>> {
         let mut listed = self.listed.properties();
         let goes_on = |model: &Self, state: &Self::State| model.violated(state) != UNKNOWN;
@@ -362,10 +374,11 @@ impl Model for Explored {
         self.cluster.format_action(choice.action())
     }
 
-    /// Any markup may stand where the Explorer expects a picture.
+    /// The Explorer accepts any markup here, and not only SVG.
     fn as_svg(&self, path: Path<Self::State, Choice>) -> Option<String> {
         guard_panic(|| {
-            let (state, mut actions) = (path.last_state(), Vec::new());
+            let state = path.last_state();
+            let mut actions = Vec::new();
             self.actions(state, &mut actions);
             let taken = |it: &Choice| self.next_state(state, it.clone()).map(|_| it.action().clone());
             let next = Vec::from_iter(actions.iter().map(taken));

@@ -21,11 +21,11 @@ use web_time::Instant;
 
 /// What a search has found.
 pub enum Answer {
-    /// The shortest path there.
+    /// The shortest path to the goal.
     Found(Vec<Action>),
-    /// Every state of the scope was seen: so many.
+    /// The search has visited every state of the scope without reaching the goal. Holds the number of states.
     Unreachable(usize),
-    /// A limit has ended the search here.
+    /// A limit has ended the search, with this progress.
     NotExhausted(Progress),
 }
 
@@ -50,7 +50,8 @@ pub fn trace_of(wanted: &'static Scenario) -> Option<Trace> {
     }
 }
 
-/// Looks for a state. Of those that have the same [facts](katakv_model_trace::facts), `is_it` sees only one.
+/// Looks for a state for which `is_it` holds. `is_it` gets only one of the states that have the same
+/// [facts](katakv_model_trace::facts).
 pub fn by_facts<E>(
     cluster: &Cluster,
     mut is_it: impl FnMut(&State) -> Result<bool, E>,
@@ -69,7 +70,7 @@ pub fn by_facts<E>(
 /// expression has marked as a match or a violation.
 #[derive(Clone, Copy)]
 pub enum Goal {
-    /// Only such a state.
+    /// Only a flagged state.
     Flagged,
     /// A state or a step that shows the witness.
     Witness(&'static Witness),
@@ -130,7 +131,7 @@ impl Goal {
     /// Adds to `cluster` what a search needs to detect the goal.
     pub fn prepare(self, mut cluster: Cluster) -> Cluster {
         if let Goal::Scenario(scenario) = self {
-            // Milestones name replicas.
+            // Symmetry would be unsound, because milestones name replicas.
             cluster.scope.symmetry = false;
             cluster.watchers.push(Box::new(scenario));
         }
@@ -166,7 +167,7 @@ impl Goal {
     }
 }
 
-/// Looks for `goal`, for as long as `goes_on` says yes.
+/// Looks for `goal`, until `goes_on` returns false.
 pub fn until_stopped(cluster: &Cluster, goal: &Goal, goes_on: &mut dyn FnMut(&Progress) -> bool) -> Answer {
     let is_it = |met: &Visit<'_>| Ok::<_, Infallible>(goal.is_met(cluster, met));
     let Ok(answer) = first(cluster, is_it, |so_far| {
@@ -178,8 +179,9 @@ pub fn until_stopped(cluster: &Cluster, goal: &Goal, goes_on: &mut dyn FnMut(&Pr
     answer
 }
 
-/// The shortest path to a state for which `is_it` holds, once another search has shown that there is one. Returns
-/// `None` after `unique_max` states, after Ctrl-C, or at the scope's limit of memory or time, which counts anew.
+/// The shortest path to a state for which `is_it` holds, once another search has shown that there is one.
+/// Returns `None` after `unique_max` states, after Ctrl-C, or at the scope's limit of memory or time. The
+/// time counts from this call.
 pub(crate) fn shortest_again(
     cluster: &mut Cluster,
     unique_max: usize,
@@ -197,7 +199,7 @@ pub(crate) fn shortest_again(
     }
 }
 
-/// How far a search is, counted as by Stateright's checker.
+/// The progress of a search, counted as Stateright's checker counts it.
 #[derive(Default)]
 pub struct Tally {
     /// The visited states, repetitions included.
@@ -208,7 +210,7 @@ pub struct Tally {
     pub depth: usize,
     /// The path to a recently visited state.
     pub recent: Vec<Action>,
-    /// The place of the first state at `depth`.
+    /// The index, in breadth-first order, of the first state at `depth`.
     deepest_from: usize,
 }
 
@@ -245,15 +247,19 @@ pub fn tallied(
     answer
 }
 
-/// Searches breadth-first, until `is_it` says yes or fails, or a limit of the scope is reached.
+/// Searches breadth-first, until `is_it` returns true or fails, or a limit of the scope is reached.
 pub(crate) fn first<E>(
     cluster: &Cluster,
     mut is_it: impl FnMut(&Visit<'_>) -> Result<bool, E>,
     mut progress: impl FnMut(&Progress),
 ) -> Result<Answer, E> {
     let scope = &cluster.scope;
-    let (started, mut polled) = (Instant::now(), Instant::now());
-    let (mut states, mut unique, mut depth, mut answer) = (0, 0, 0, None);
+    let started = Instant::now();
+    let mut polled = Instant::now();
+    let mut states = 0;
+    let mut unique = 0;
+    let mut depth = 0;
+    let mut answer = None;
     let so_far = |unique, states, queue, depth| Progress {
         unique,
         states,

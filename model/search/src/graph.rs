@@ -7,43 +7,45 @@
 use katakv_model_actors::{Action, Cluster, Renaming, State, Transition};
 use std::collections::{HashMap, VecDeque};
 
-/// In breadth-first order from the initial state, which is state 0.
+/// A state graph. Its states are numbered in breadth-first order, and the initial state is 0.
 pub struct Graph {
     /// The edges of each state. Their order depends on the scope alone.
     pub edges: Vec<Vec<Edge>>,
     /// The edge by which each state was found first.
     parents: Vec<Option<EdgeRef>>,
-    /// From the names in the initial state to its canonical names.
+    /// Maps the replicas' names in the initial state to their canonical names.
     initial_names: Renaming,
 }
 
 pub struct Edge {
-    /// With canonical names.
+    /// The action, with the replicas' canonical names.
     pub action: Action,
     to: usize,
-    /// From the canonical names of its state to those of the state `to`. There are several if replicas can change
-    /// places there.
+    /// Each renaming maps the canonical names of the source state to those of the state `to`. There are
+    /// several if replicas are interchangeable in `to`.
     renamings: Vec<Renaming>,
 }
 
 /// An edge, by its state and its position among that state's edges.
 type EdgeRef = (usize, usize);
 
-/// A path of this length does not look for further edges, so that people can read it.
+/// A path of this length is not extended further, so that people can still read it.
 const STEPS_MAX: usize = 60;
 
-/// At how many states a path looks to find an edge that is not covered.
+/// The most states that are searched for an uncovered edge, to extend a path.
 const SEARCHED_MAX: usize = 200;
 
 impl Graph {
     /// Walks every state of a cluster. Calls `visit` for each edge with the state that it leaves, the action
     /// and the result.
     pub fn walk(cluster: &Cluster, mut visit: impl FnMut(&State, &Action, &Transition)) -> Graph {
-        let (initial, symmetry) = (cluster.initial(), cluster.scope.symmetry);
+        let initial = cluster.initial();
+        let symmetry = cluster.scope.symmetry;
         let initial_names = initial.canonical_renaming(symmetry);
         let mut known = HashMap::from([(initial.digest(), 0)]);
         let mut frontier = VecDeque::from([initial]);
-        let (mut edges, mut parents) = (Vec::new(), vec![None]);
+        let mut edges = Vec::new();
+        let mut parents = vec![None];
         let mut enabled = Vec::new();
         while let Some(state) = frontier.pop_front() {
             let from = edges.len();
@@ -109,7 +111,8 @@ impl Graph {
         let mut paths = Vec::new();
         for state in 0..self.edges.len() {
             while cover.open_edge(state).is_some() {
-                let (mut path, mut end) = (self.path_to(state), state);
+                let mut path = self.path_to(state);
+                let mut end = state;
                 while let Some(further) = cover.extend(end) {
                     path.extend(further);
                     let (from, edge) = path[path.len() - 1];
@@ -137,7 +140,8 @@ impl Graph {
 
     /// The actions of a path, with the names that the replicas have in the initial state.
     fn steps(&self, path: &[EdgeRef]) -> Vec<Action> {
-        let (mut names, mut steps) = (self.initial_names, Vec::with_capacity(path.len()));
+        let mut names = self.initial_names;
+        let mut steps = Vec::with_capacity(path.len());
         for (state, edge) in path {
             let Edge {
                 action, renamings, ..
@@ -153,11 +157,11 @@ impl Graph {
 /// Which edges are covered.
 struct Cover<'a> {
     edges: &'a [Vec<Edge>],
-    /// How many edges of each state are. They are covered in order.
+    /// For each state, how many of its edges are covered. Edges are covered in order.
     covered: Vec<usize>,
-    /// From these states, no other edge can be reached.
+    /// For each state, whether it is known to lead to no uncovered edge.
     is_exhausted: Vec<bool>,
-    /// The edges by which a search has found the states that it has found.
+    /// For each state, the edge by which the current call of `extend` has found it.
     found_by: Vec<Option<EdgeRef>>,
 }
 
@@ -168,10 +172,12 @@ impl Cover<'_> {
         (edge < self.edges[state].len()).then_some((state, edge))
     }
 
-    /// Covers the nearest open edge after `start`, if there is one nearby. Returns the shortest path that ends with
-    /// it.
+    /// Covers the nearest uncovered edge after `start`, if there is one nearby. Returns the shortest path
+    /// that ends with that edge.
     fn extend(&mut self, start: usize) -> Option<Vec<EdgeRef>> {
-        let (mut found, mut searched, mut open) = (vec![start], 0, None);
+        let mut found = vec![start];
+        let mut searched = 0;
+        let mut open = None;
         while let Some(state) = found.get(searched).copied() {
             open = self.open_edge(state);
             if open.is_some() || searched == SEARCHED_MAX {
@@ -197,7 +203,7 @@ impl Cover<'_> {
         if let Some((state, _)) = open {
             self.covered[state] += 1;
         }
-        // All that can be reached was searched.
+        // If every reachable state was searched in vain, none of them needs to be searched again.
         let is_exhausted = searched == found.len();
         for state in found {
             self.found_by[state] = None;

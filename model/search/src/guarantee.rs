@@ -11,7 +11,7 @@ use katakv_model_actors::properties::witnesses;
 use katakv_model_actors::scopes::{self, Guarantee};
 use katakv_model_actors::{Cluster, DynRules, Scope};
 
-/// What is known of a scenario.
+/// Whether the search has found a run of a scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Occurrence {
     /// The scope has a run of the scenario.
@@ -38,21 +38,21 @@ pub struct GuaranteeReport<'a> {
     pub caveat: Option<&'static str>,
     /// Whether the searches took only the steps that `--only` allows.
     pub is_restricted: bool,
-    /// The first of any other scopes in which one of the guarantee's properties is violated.
+    /// The first scope outside the guarantee in which one of the guarantee's properties is violated.
     violated_elsewhere: Option<&'a ScopeReport>,
-    /// The scopes that have no failover with the user's bounds, though they may have one with their own.
+    /// The scopes that have a failover with their built-in bounds, but not with the user's.
     lost_failovers: Vec<&'static str>,
-    /// How many other witnesses are missing in that way.
+    /// How many other witnesses occur with the built-in bounds, but not with the user's.
     lost_witnesses: usize,
     /// Each scenario or witness that the protocol lacks even with the built-in bounds, and its scope.
     impossible: Vec<(&'static str, &'static str)>,
-    /// Each one that may be impossible, because a limit has stopped its search with those bounds.
+    /// Each scenario or witness whose search with the built-in bounds has stopped at a limit, and its scope.
     undecided: Vec<(&'static str, &'static str)>,
 }
 
 impl<'a> GuaranteeReport<'a> {
-    /// Checks `guarantee` against those of `reports` that are of its scopes, or that violate one of its
-    /// properties. No scenario is required yet.
+    /// Checks `guarantee` against `reports`. A report counts if it is of one of the guarantee's scopes, or
+    /// violates one of its properties. No scenario is required yet.
     pub fn new(guarantee: &'a Guarantee, reports: &'a [ScopeReport]) -> GuaranteeReport<'a> {
         let (scopes, others): (Vec<_>, _) = reports.iter().partition(|it| guarantee.has(&it.scope));
         let refutes = |it: &&ScopeReport| it.violated.iter().any(|name| guarantee.properties.contains(name));
@@ -77,8 +77,8 @@ impl<'a> GuaranteeReport<'a> {
 
     /// Also requires the guarantee's scenarios and witnesses, and searches for them under `rules`.
     ///
-    /// The user's bounds may remove one, and so may a bug. Only the scope's own bounds tell these apart, so what is
-    /// missing is searched for again with them.
+    /// A scenario or witness may be missing because of the user's bounds, or because of a bug. To tell which,
+    /// a second search looks for it with the scope's built-in bounds.
     pub fn with_scenarios(mut self, rules: &'static DynRules) -> GuaranteeReport<'a> {
         let exhausted = Vec::from_iter(self.scopes.iter().copied().filter(|report| report.exhausted));
         for scenario in scenarios::of(self.guarantee.name) {
@@ -162,7 +162,7 @@ impl<'a> GuaranteeReport<'a> {
             .or(self.violated_elsewhere)
     }
 
-    /// The scope with the shortest path on which the protocol leaves the proof, and that departure.
+    /// The shortest path that fails the refinement check, and the report of its scope.
     pub fn departure(&self) -> Option<(&'a ScopeReport, &'a Departure)> {
         let departures = self
             .scopes
@@ -203,7 +203,8 @@ impl<'a> GuaranteeReport<'a> {
         own.max(Verdict::of(self.departure().is_none()))
     }
 
-    /// The gravest reason why the guarantee does not hold, or is not shown. `None` if it holds, even beyond the proof.
+    /// The most serious reason why the guarantee does not hold, or is not shown. `None` if it holds, even if
+    /// a step fails the refinement check.
     pub fn why_unmet(&self) -> Option<(Verdict, String)> {
         obligations::worst_unmet(self)
     }

@@ -8,12 +8,12 @@
 //! | file | what it does |
 //! |---|---|
 //! | `check` | searches scopes, exhaustively or by random walks, and reports the result |
-//! | `options`, `progress`, `scope_report` | how to search; how far a search is; what it has found |
+//! | `options`, `progress`, `scope_report` | a search's options, its progress, and its result |
 //! | `explored` | the limits of the search that Stateright's Explorer runs |
 //! | `reached` | how much of each bound a search has used |
 //! | `exhaustive` | the evidence that a search has left nothing out |
 //! | `shortest` | breadth-first search for the shortest path to a state |
-//! | `find` | the same, with progress and within the limits of a scope |
+//! | `find` | the shortest path, with progress reports and within the limits of a scope |
 //! | `distinct` | several such paths that really differ |
 //! | `graph`, `edge_class` | a scope's state graph, and paths that cover every edge; classes of edges |
 //! | `shard` | one of several shares of the work |
@@ -22,7 +22,7 @@
 //! | `guarantee` | the verdict on one of the three guarantees |
 //! | `trigger` | whether a mutant has changed anything in a search |
 //! | `random_walks` | random walks that a seed reproduces |
-//! | `mix` | features together, in scopes that it draws |
+//! | `mix` | searches combinations of features, in generated scopes |
 //! | `shrink`, `outline` | shortens a path; which steps are similar |
 //! | `recoverability` | from which states the replicas can recover |
 //! | `liveness` | what happens in every fair run |

@@ -1,7 +1,7 @@
 //! The matrix of mutants and properties: which property catches which mutant.
 //!
-//! A property that no mutant needs is decoration. So each property must be the only one that catches some
-//! mutant, or there is a reason why another one always catches the same mutants.
+//! A property that no mutant needs may be useless. So each property must be the only one to catch some
+//! mutant, or `NEVER_ALONE` must say why it is kept although another property catches the same mutants.
 
 use crate::liveness::BuiltIn;
 use crate::mutant_search::MutantResult;
@@ -84,18 +84,18 @@ pub struct Matrix<'a> {
     columns: Vec<Column>,
 }
 
-/// Which mutants need a property.
+/// A property, and the mutants that need it.
 #[derive(Serialize)]
 struct Column {
     property: &'static str,
     /// The mutants that only this property catches.
     alone: Vec<&'static str>,
-    /// Why it is kept if there is none.
+    /// Why the property is kept although `alone` is empty.
     shared: Option<&'static str>,
 }
 
 impl Matrix<'_> {
-    /// The matrix of some results.
+    /// Builds the matrix from the mutants' results.
     pub fn of(results: &[MutantResult]) -> Matrix<'_> {
         let column = |property: &properties::Property| {
             let alone = results.iter();
@@ -111,8 +111,8 @@ impl Matrix<'_> {
         Matrix { results, columns }
     }
 
-    /// Whether it has all mutants, so that it tells which properties are needed.
-    fn is_whole(&self) -> bool {
+    /// Whether the matrix has all mutants. Only then can it show which properties are needed.
+    fn has_all_mutants(&self) -> bool {
         self.results.len() == mutants::ALL.len()
     }
 
@@ -120,7 +120,8 @@ impl Matrix<'_> {
     /// needed by one, or there must be a reason to keep it; not both.
     pub fn holds(&self) -> bool {
         let is_justified = |column: &Column| column.alone.is_empty() == column.shared.is_some();
-        self.killed() == self.results.len() && (!self.is_whole() || self.columns.iter().all(is_justified))
+        self.killed() == self.results.len()
+            && (!self.has_all_mutants() || self.columns.iter().all(is_justified))
     }
 
     /// How many mutants were caught as expected.
@@ -159,11 +160,11 @@ impl Matrix<'_> {
                     .any(|name| *name == column.property)
             })
         };
-        let listed = |(_, column): &(usize, &Column)| self.is_whole() || catches(column);
+        let listed = |(_, column): &(usize, &Column)| self.has_all_mutants() || catches(column);
         for (place, column) in self.columns.iter().enumerate().filter(listed) {
             let alone = column.alone.join(", ");
             let need = match (&column.alone[..], column.shared) {
-                ([], None) if self.is_whole() => {
+                ([], None) if self.has_all_mutants() => {
                     "NOT NEEDED by any mutant, and no reason why it is kept".into()
                 }
                 ([], None) => "-".into(),

@@ -29,12 +29,12 @@ pub struct MutantResult {
     pub trace: Option<Trace>,
     /// Unique states visited.
     pub unique: usize,
-    /// How long it took.
+    /// How long the search took.
     pub seconds: f64,
 }
 
 impl MutantResult {
-    /// Whether everything caught the mutant that should.
+    /// Whether every property or witness that must catch the mutant has caught it.
     pub fn as_expected(&self) -> bool {
         let violates = |name: &&str| self.caught_by.contains(name) || self.also.contains(name);
         let violates_all = match self.mutant.caught_by {
@@ -53,17 +53,17 @@ impl MutantResult {
     }
 }
 
-/// The mutant's scope under its rules.
+/// The cluster with the mutant's scope and rules.
 pub fn cluster(mutant: &Mutant) -> Cluster {
     let mut scope = scopes::find(mutant.scope).expect("a mutant names a scope that exists");
     if let (CaughtBy::Witness(name), []) = (&mutant.caught_by, scope.shows) {
-        // A scope with other bounds names no witnesses.
+        // A scope with changed bounds lists no witnesses, so add the mutant's.
         scope.shows = vec![*name].leak();
     }
     Cluster::new(scope, mutant.rules)
 }
 
-/// What catches a mutant that has no counterexample.
+/// Explains which missing witness catches `mutant`. `None` if the mutant has a counterexample instead.
 pub fn without_counterexample(mutant: &Mutant) -> Option<String> {
     let CaughtBy::Witness(witness) = mutant.caught_by else {
         return None;
@@ -105,8 +105,8 @@ pub fn trace_until(mutant: &'static Mutant, property: &Property) -> Option<Trace
     Some(Trace::new(mutant.scope, Some(mutant.name), steps))
 }
 
-/// The shortest path on which a mutant leaves the proved protocol, and how it does. `None` if it does not within a few
-/// more states than it took to catch it.
+/// The shortest path on which a mutant fails the refinement check, and the reason. `None` if there is no such
+/// path within a few more states than it took to catch the mutant.
 pub fn departure(caught: &MutantResult) -> Option<(Trace, String)> {
     let cluster = cluster(caught.mutant).with_refinement();
     let how = |state: &State| (properties::steps_refine::PROPERTY.why)(&cluster, state);
@@ -131,7 +131,7 @@ fn by_properties(result: &mut MutantResult, names: &[&str]) {
     let search = shortest::search_beyond(&cluster, shortest::UNIQUE_MAX, STATES_AFTER_KILL, |state| {
         violated(state) != 0
     });
-    // The others that the mutant should violate may be farther away than that.
+    // The other properties that the mutant must violate may lie beyond the states of that search.
     for name in &names[1..] {
         if !properties::names(all.get()).contains(name) {
             shortest::search_beyond(&cluster, shortest::UNIQUE_MAX, 0, |state| {
@@ -190,7 +190,7 @@ fn by_recoverability(result: &mut MutantResult) {
 }
 
 /// Searches for `mutants` with several threads, until Ctrl-C. The results are in the order of the mutants.
-/// `progress` gets each mutant and its place when its search begins.
+/// `progress` gets each mutant and its index when its search begins.
 pub fn run_all(
     mutants: &[&'static Mutant],
     threads: usize,

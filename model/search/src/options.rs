@@ -1,13 +1,13 @@
-//! How to search.
+//! The options of a search.
 
-/// How to search.
+/// The options of a search.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SearchOptions {
     /// Threads to search with.
     pub threads: usize,
-    /// Whether the scopes of the set `deep` get an exhaustive search too, and no random walks.
+    /// Whether the scopes of the set `deep` are searched exhaustively, instead of by random walks.
     pub exhausts_deep_scopes: bool,
-    /// Whether to note what the search covers.
+    /// Whether to record the search's coverage.
     pub coverage: bool,
     /// The seed of random walks.
     pub seed: u64,

@@ -24,7 +24,8 @@ pub(crate) fn kind(action: &Action) -> u64 {
     }
 }
 
-/// The weights of a random walk depend on these numbers, so a seed stands for the same walk only as long as they stay.
+/// A fixed number for each kind of input. The weights of a random walk depend on these numbers, so changing
+/// them changes the walk that a seed stands for.
 fn number(input: &ControlInput) -> isize {
     match input {
         ControlInput::ChangeMembers(MembershipChange::Move { .. }) => 0,

@@ -1,4 +1,4 @@
-//! How far a search is.
+//! The progress of a search, and its memory limit.
 
 use katakv_model_actors::Stop;
 use katakv_model_process::text::grouped;
@@ -10,26 +10,27 @@ use std::time::Duration;
 /// The time between two progress reports.
 pub(super) const POLL: Duration = Duration::from_millis(20);
 
-/// At how much memory a search ends. In a container it leaves a third, since its tables grow by doubling.
+/// The memory in MiB at which a search ends. In a container, a third stays free, because the search's tables
+/// grow by doubling.
 pub(crate) fn memory_mib_max(stop: &Stop) -> u64 {
     share(memory::container_mib(), 2, 3).min(stop.memory_mib_max)
 }
 
-/// So many `parts` of `all` of an amount, if that is known.
+/// The fraction `parts / all` of `mib`. Returns `u64::MAX` if `mib` is unknown.
 pub(crate) fn share(mib: Option<u64>, parts: u64, all: u64) -> u64 {
     mib.map_or(u64::MAX, |mib| mib / all * parts)
 }
 
 pub(crate) static HAS_LACKED_MEMORY: AtomicBool = AtomicBool::new(false);
 
-/// Whether a search has to end at so much memory.
+/// Whether a search that uses `mib` MiB must end. If so, records that a search has lacked memory.
 pub(crate) fn is_out_of_memory(mib: u64, stop: &Stop) -> bool {
     let is_out = mib > memory_mib_max(stop);
     HAS_LACKED_MEMORY.fetch_or(is_out, Ordering::Relaxed);
     is_out
 }
 
-/// How far a search is.
+/// The progress of a search.
 pub struct Progress {
     /// Unique states so far.
     pub unique: usize,
@@ -41,14 +42,14 @@ pub struct Progress {
     pub depth: usize,
     /// Seconds so far.
     pub seconds: f64,
-    /// The limit in seconds.
+    /// The time limit in seconds.
     pub seconds_max: u64,
     /// Resident memory of the process.
     pub memory_mib: u64,
 }
 
 impl Progress {
-    /// What a search that was stopped here has seen.
+    /// Says how many states the search has seen, and how many are still queued.
     pub fn extent(&self) -> String {
         let queue = self
             .queue
@@ -60,7 +61,7 @@ impl Progress {
         )
     }
 
-    /// Whether the search has to end.
+    /// Whether the search must end, because of a limit or Ctrl-C.
     pub(crate) fn exceeds(&self, stop: &Stop) -> bool {
         self.unique > stop.states_max
             || self.seconds > stop.seconds_max as f64
@@ -72,7 +73,8 @@ impl Progress {
 impl fmt::Display for Progress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let rate = grouped((self.unique as f64 / self.seconds.max(1e-3)) as usize);
-        let (states, unique) = (grouped(self.states), grouped(self.unique));
+        let states = grouped(self.states);
+        let unique = grouped(self.unique);
         write!(f, "{states} states, {unique} unique, {rate}/s, ")?;
         if let Some(queue) = self.queue {
             write!(f, "queue {}, ", grouped(queue))?;
@@ -86,11 +88,11 @@ impl fmt::Display for Progress {
     }
 }
 
-/// What is being done with a scope.
+/// The stage of a scope's check, with its progress.
 pub enum Stage {
-    /// Its states are searched.
+    /// The scope's states are being searched.
     Search(Progress),
-    /// All its states are known, and are searched again: can the replicas recover from each of them?
+    /// All states are known. A second search checks that the replicas can recover from each of them.
     Recoverability {
         /// Unique states so far.
         unique: usize,

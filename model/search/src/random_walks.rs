@@ -1,8 +1,8 @@
 //! Random walks through a scope that is too large to be exhausted.
 //!
 //! Each walk has a number, and the seed and the number decide every step. So a finding can be reproduced with
-//! any number of threads, and a search can continue where an earlier one ended. A walk does not end where
-//! another one has been: the same state may continue differently.
+//! any number of threads, and a search can continue where an earlier one ended. A walk does not stop at a
+//! state that another walk has visited, because it may continue differently from there.
 
 use crate::options::SearchOptions;
 use crate::progress::Progress;
@@ -16,13 +16,13 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Instant;
 
-/// The longest walk. Budgets are spent long before, and only repetitions would follow.
+/// The most steps of one walk. The budgets are spent long before that, and only repetitions would follow.
 const STEPS_MAX: usize = 400;
 
-/// The set of digests has many locks, so that threads seldom wait for each other.
+/// The set of digests is split into this many locked parts, so that threads seldom wait for each other.
 const SHARDS: usize = 64;
 
-/// The limits are checked after every so many walks.
+/// How many walks are taken between two checks of the limits.
 const CHECK_LIMITS_EVERY: u64 = 64;
 
 /// A range of walks.
@@ -30,9 +30,9 @@ const CHECK_LIMITS_EVERY: u64 = 64;
 pub struct Walks {
     /// The seed.
     pub seed: u64,
-    /// The number of the first.
+    /// The number of the first walk.
     pub from: u64,
-    /// The number after the last.
+    /// The number after that of the last walk.
     pub to: u64,
 }
 
@@ -42,7 +42,7 @@ pub(crate) struct WalkReport {
     pub(crate) steps: usize,
     pub(crate) unique: usize,
     pub(crate) depth: usize,
-    /// The walk with the lowest number that violates a property, up to the violation.
+    /// The number of the first walk that violates a property, and its steps up to the violation.
     pub(crate) violation: Option<(u64, Vec<Action>)>,
 }
 
@@ -78,7 +78,8 @@ impl RandomPath {
 
 /// At most `steps_max` steps of one walk, from its beginning.
 pub fn path(cluster: &Cluster, seed: u64, number: u64, steps_max: usize) -> Vec<Action> {
-    let (mut random_path, mut state) = (RandomPath::new(seed, number), cluster.initial());
+    let mut random_path = RandomPath::new(seed, number);
+    let mut state = cluster.initial();
     let steps = std::iter::from_fn(|| {
         let (action, transition) = random_path.step(cluster, &state)?;
         state = transition.state;
@@ -103,7 +104,7 @@ pub(crate) fn walk(
     };
     let search = Search {
         cluster,
-        outset: cluster.outset(),
+        start_state: cluster.outset(),
         seed,
         started: Instant::now(),
         next: AtomicU64::new(from),
@@ -125,12 +126,12 @@ const NO_PANIC: &str = "no thread panics while it holds a lock";
 
 struct Search<'a, P> {
     cluster: &'a Cluster,
-    outset: State,
+    start_state: State,
     seed: u64,
     started: Instant,
     /// The number of the next walk.
     next: AtomicU64,
-    /// Threads finish their walk before they stop.
+    /// Tells the threads to stop. Each finishes its current walk first.
     stop: AtomicBool,
     seen: [Mutex<Digests>; SHARDS],
     report: Mutex<(WalkReport, P)>,
@@ -172,8 +173,9 @@ impl<P: FnMut(Progress)> Search<'_, P> {
     /// property.
     fn one(&self, number: u64) -> (Vec<Action>, usize, bool) {
         let mut random_path = RandomPath::new(self.seed, number);
-        let mut state = self.outset.clone();
-        let (mut path, mut unique) = (self.cluster.prefix.clone(), 0);
+        let mut state = self.start_state.clone();
+        let mut path = self.cluster.prefix.clone();
+        let mut unique = 0;
         if properties::observe(self.cluster, &state) != 0 {
             return (path, unique, true);
         }

@@ -1,5 +1,5 @@
-//! What a search has reached. A bound only permits: `epochs=3` says nothing of a third epoch if the election timeouts
-//! run out before it.
+//! Records how much of each bound a search has used. A bound only allows an event: with `epochs=3`, the
+//! search sees no third epoch if the election timeouts run out first.
 
 use katakv_core::{Index, Limits, Log};
 use katakv_model_actors::cluster::observed::Watcher;
@@ -12,7 +12,8 @@ const BOUNDS: usize = 20;
 
 /// Each key, its bound, and how much of it `state` has used.
 pub fn bounds(scope: &Scope, state: &State) -> [(&'static str, u8, u8); BOUNDS] {
-    let (history, idempotent) = (&state.history, &state.history.idempotent_writes);
+    let history = &state.history;
+    let idempotent = &state.history.idempotent_writes;
     let epoch = state
         .all()
         .map(|replica| replica.node().epoch().0)
@@ -84,18 +85,19 @@ pub struct Budget {
     pub bound: u8,
     /// What the steps before the scope's first state have spent, such as the first election.
     pub at_start: u8,
-    /// The most that any state has used, with `at_start`.
+    /// The most that any state has used, including `at_start`.
     pub reached: u8,
 }
 
-/// The most that a search has seen of each thing. Different paths may have reached them.
+/// The highest counts that a search has seen. Each may come from a different path.
 #[derive(Clone, Debug)]
 pub struct Reached {
     /// The scope that was searched.
     pub scope: Scope,
-    /// Successive leaders: the epochs in one committed log. A replica that is elected again counts again.
+    /// The most successive leaders, counted as the epochs in one committed log. A replica that is elected
+    /// again counts again.
     pub leaders: u8,
-    /// The writes in one committed log.
+    /// The most writes in one committed log.
     pub committed_writes: u8,
     /// Every bound.
     pub budgets: Vec<Budget>,
@@ -112,7 +114,7 @@ struct Maxima {
     committed_writes: AtomicU8,
 }
 
-/// Threads share `most`, so this writes only what is new.
+/// Raises `most` to `seen`. Reads first, so that threads do not contend for a write that changes nothing.
 fn raise(most: &AtomicU8, seen: u8) {
     if most.load(Ordering::Relaxed) < seen {
         most.fetch_max(seen, Ordering::Relaxed);
@@ -134,7 +136,7 @@ impl Watcher for Spent {
         };
         let nodes = before.find(action.node()).zip(state.find(action.node()));
         let nodes = nodes.map(|(old, new)| (old.node(), new.node()));
-        // Only epochs are spent without a change of the history.
+        // Every budget except epochs is counted in the history.
         if !Arc::ptr_eq(&before.history, &state.history)
             || nodes.is_some_and(|(old, new)| new.epoch() > old.epoch())
         {
@@ -200,7 +202,8 @@ impl Reached {
                 most => Some(format!("`{key}={bound}` was never used beyond {most}")),
             },
         );
-        // Liveness has heartbeats without a budget, so only a search can tell that this limit is idle.
+        // A check of liveness has heartbeats without a budget, so the scope alone does not show that this
+        // limit is unused. Only a search can tell.
         let limit = self.scope.limits.quorum_heartbeats;
         let is_idle =
             ![0, Limits::of_server().quorum_heartbeats].contains(&limit) && self.scope.heartbeats == 0;

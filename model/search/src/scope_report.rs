@@ -20,7 +20,7 @@ pub struct ScopeReport {
     pub left: usize,
     /// The longest path.
     pub depth: usize,
-    /// How long it took.
+    /// How long the search took.
     pub seconds: f64,
     /// The highest resident memory of the process.
     pub memory_mib: u64,
@@ -30,7 +30,7 @@ pub struct ScopeReport {
     pub walks: Option<Walks>,
     /// The properties that are violated somewhere.
     pub violated: Vec<&'static str>,
-    /// The properties whose subject has occurred. The others say nothing in this scope.
+    /// The properties that have applied in some state. The others show nothing in this scope.
     pub exercised: Vec<&'static str>,
     /// The witnesses that the scope must show and did not.
     pub missing: Vec<&'static str>,
@@ -38,14 +38,14 @@ pub struct ScopeReport {
     pub shown: Vec<&'static str>,
     /// From which states the replicas can recover, in the scopes that ask for it.
     pub recovery: Option<Recoverability>,
-    /// What was covered, if that was asked for.
+    /// The search's coverage, if the options ask for it.
     pub coverage: Option<coverage::Seen>,
     /// A path to a violation, if there is one: the shortest that is known.
     pub counterexample: Option<Trace>,
     /// Whether the search for a shorter counterexample has given up.
     pub has_long_path: bool,
-    /// Where the protocol takes a step that the proof does not allow. All other fields are then of a second search, which
-    /// has gone on beyond such steps.
+    /// A path to a step that fails the refinement check. If there is one, all other fields are from a second
+    /// search, without that check.
     pub departure: Option<Departure>,
 }
 
@@ -81,26 +81,26 @@ impl ScopeReport {
         !self.exhausted && self.violated.is_empty() && self.counterexample.is_none()
     }
 
-    /// The violated properties, and after them the refinement if the protocol leaves the proof.
+    /// The names of the violated properties, followed by that of the refinement check if it has failed.
     pub fn failed(&self) -> Vec<&'static str> {
         let refinement = self.departure.as_ref().map(|_| refinement::NAME);
         self.violated.iter().copied().chain(refinement).collect()
     }
 
-    /// The counterexample, or else the path on which the protocol leaves the proof.
+    /// The counterexample, or else the path that fails the refinement check.
     pub fn path(&self) -> Option<&Trace> {
         let departure = self.departure.as_ref().map(|it| &it.path);
         self.counterexample.as_ref().or(departure)
     }
 
-    /// How many edges were checked against the proved protocol, if all refine it. None count if the proof does not cover one
-    /// of them: it says nothing about the paths from there.
+    /// How many edges are known to refine the proved protocol. This is all edges, or 0 if any edge fails the
+    /// check or is not covered by the proof: the proof says nothing about the paths after such an edge.
     pub fn refined_edges(&self) -> usize {
         let holds = self.exercised.contains(&refinement::NAME) && !self.violated.contains(&refinement::NAME);
         if holds { self.states.saturating_sub(1) } else { 0 }
     }
 
-    /// The other edges.
+    /// How many edges [`ScopeReport::refined_edges`] does not count.
     pub fn unrefined_edges(&self) -> usize {
         self.states.saturating_sub(1) - self.refined_edges()
     }

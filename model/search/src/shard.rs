@@ -16,12 +16,13 @@ impl Shard {
         Shard { share: 1, of }
     }
 
-    /// The first of its random walks, if those of all shares begin at `from`. No search gets to those of the next share.
+    /// The number of this shard's first random walk, if all shards are told to begin at `from`. The shards'
+    /// numbers are so far apart that no search reaches those of the next shard.
     pub fn first_walk(self, from: u64) -> u64 {
         from.wrapping_add((self.share as u64 - 1) << 40)
     }
 
-    /// Every N-th of `all`, so that each share is about as much work.
+    /// This shard's items: every N-th of `all`, so that each shard has about the same amount of work.
     ///
     /// # Errors
     /// If the share is empty: its check would pass, and check nothing.

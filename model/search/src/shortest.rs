@@ -64,8 +64,8 @@ pub fn search_beyond(
     nearest(cluster, unique_max, beyond, has_failed, is_it)
 }
 
-/// Whether a replica has failed an internal assertion. The model leaves such a replica unchanged, and
-/// continues.
+/// Whether a replica has refused a message or its disk, or has failed an assertion. The model leaves such a
+/// replica unchanged, and continues.
 fn has_failed(state: &State) -> bool {
     state.all().any(|replica| replica.refused())
 }
@@ -143,11 +143,11 @@ pub fn ends_with_witness(cluster: &Cluster, trace: &Trace, witness: &Witness) ->
     shown
 }
 
-/// The states that a search has reached. Each has a place: the outset is 0, and nearer states come
-/// first.
+/// The states that a search has reached. Each has an index, called its place: the first state has 0, and
+/// nearer states come first.
 pub(crate) struct Reached<'a> {
     cluster: &'a Cluster,
-    outset: State,
+    start_state: State,
     /// How each state was first reached: the place of the state before it, and which of the actions enabled
     /// there was taken.
     steps: Vec<(usize, usize)>,
@@ -164,7 +164,7 @@ impl Reached<'_> {
             choices.push(choice);
             place = before;
         }
-        let mut state = self.outset.clone();
+        let mut state = self.start_state.clone();
         let mut path = self.cluster.prefix.clone();
         for choice in choices.into_iter().rev() {
             let mut actions = Vec::new();
@@ -184,7 +184,7 @@ pub(crate) struct Visit<'a> {
     pub(crate) place: usize,
     /// Whether the search sees the state for the first time.
     pub(crate) is_new: bool,
-    /// The step that leads to it, and the place where the step begins. The initial state has none.
+    /// The place of the previous state, and the step from there. `None` for the initial state.
     pub(crate) step: Option<(usize, Step<'a>)>,
     reached: &'a Reached<'a>,
 }
@@ -209,7 +209,7 @@ impl Visit<'_> {
     }
 }
 
-/// Shows every step to `visit`, the nearest states first, until it breaks.
+/// Searches breadth-first, and passes every step to `visit`, until `visit` returns `Break`.
 pub(crate) fn breadth_first(
     cluster: &Cluster,
     visit: impl FnMut(Visit<'_>) -> ControlFlow<()>,
@@ -226,7 +226,7 @@ fn pruning(
     let initial = cluster.outset();
     let mut reached = Reached {
         cluster,
-        outset: initial.clone(),
+        start_state: initial.clone(),
         steps: vec![(0, 0)],
         exhaustive: None,
     };

@@ -5,12 +5,14 @@ use katakv_model_actors::cluster::step::Arrival;
 use katakv_model_actors::{Action, Cluster, State};
 use katakv_model_process::interrupt;
 
-/// Leaves out pieces of `steps` for as long as the rest shows the fault: large pieces first, and at last single steps, until none
-/// can go. `shows` gets the rest, and returns those of its steps that lead to the fault.
+/// Removes runs of `steps` for as long as the rest still shows the fault. Tries long runs first and single
+/// steps last, until no step can be removed. `shows` gets the remaining steps. It returns those that lead to
+/// the fault, or `None` if the fault is gone.
 pub fn fewer_steps<S: Clone>(mut steps: Vec<S>, mut shows: impl FnMut(Vec<S>) -> Option<Vec<S>>) -> Vec<S> {
     let mut piece = steps.len() / 2;
     while piece > 0 {
-        let (mut from, mut has_shrunk) = (0, false);
+        let mut from = 0;
+        let mut has_shrunk = false;
         while from < steps.len() {
             let rest = steps[..from].iter().chain(steps.iter().skip(from + piece));
             match shows(rest.cloned().collect()) {
@@ -43,7 +45,9 @@ pub(crate) fn follow(
     steps: &[Action],
     mut goes_on: impl FnMut(&State, Arrival<'_>) -> bool,
 ) -> (Vec<Action>, State) {
-    let (mut state, mut taken, mut steps) = (cluster.outset(), Vec::new(), steps.iter());
+    let mut state = cluster.outset();
+    let mut taken = Vec::new();
+    let mut steps = steps.iter();
     let mut before = None;
     while goes_on(&state, before.as_ref().zip(taken.last()))
         && !interrupt::requested()

@@ -69,12 +69,13 @@ pub(crate) struct Comparison {
 }
 
 impl Comparison {
-    /// The mutant's result of `call`.
+    /// Returns the mutant's result of `call`, and records whether the correct result differs.
     pub(crate) fn answer<T: PartialEq>(&self, call: impl Fn(&DynRules) -> T) -> T {
         self.change(&mut (), |rules, ()| call(rules))
     }
 
-    /// Lets the mutant's `call` change `state`.
+    /// Runs `call` on `state` with the mutant's rules. Records whether the correct rules would give another
+    /// result or state.
     fn change<S: Clone + PartialEq, T: PartialEq>(
         &self,
         state: &mut S,
@@ -94,7 +95,7 @@ impl Comparison {
 
 struct Compared(Comparison);
 
-/// The hooks that are left out are called only by the mutant's own `step`.
+/// Only the mutant's own `step` calls the hooks that are not forwarded here.
 impl Mutation for Compared {
     fn rules(&self) -> &dyn Rules {
         &self.0

@@ -1,4 +1,4 @@
-//! What has occurred in which scope, and what has not.
+//! The coverage report: which items have occurred in which scope, and which in none.
 
 use crate::check::ScopeReport;
 use crate::coverage::{Section, Seen, exceptions};
@@ -6,17 +6,17 @@ use crate::matrix::letter;
 use katakv_model_actors::{ScopeSet, scopes};
 use std::fmt::Write;
 
-/// Something that has occurred in no scope.
+/// A coverage item that has occurred in no scope.
 pub struct Unseen {
-    /// Its section.
+    /// The item's section.
     pub section: Section,
-    /// Its name.
+    /// The item's name.
     pub name: &'static str,
-    /// Why it occurs in no scope.
+    /// Why the item occurs in no scope, if it is a listed exception.
     pub reason: Option<&'static str>,
 }
 
-/// What has occurred in none of the scopes that were searched.
+/// The items that have occurred in none of the searched scopes.
 pub fn unseen(reports: &[ScopeReport]) -> Vec<Unseen> {
     let all = Section::ALL.into_iter().flat_map(|section| {
         let names = section.names().into_iter().enumerate();
@@ -73,7 +73,7 @@ fn seen_by(reports: &[ScopeReport], section: Section, place: usize) -> impl Iter
         .map(move |report| report.coverage.as_ref().is_some_and(seen))
 }
 
-/// A table: a letter for each scope, a line for everything that can occur.
+/// The coverage table as text, with a letter for each scope and a line for each item.
 pub fn render(reports: &[ScopeReport]) -> String {
     let mut text = String::new();
     for (place, report) in reports.iter().enumerate() {

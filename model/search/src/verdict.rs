@@ -2,24 +2,24 @@
 
 use std::process::ExitCode;
 
-/// What has become of one obligation, such as a scope that must be searched or a test that must pass.
+/// The result of one obligation, such as a scope that must be searched or a test that must pass.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Verdict {
     /// The obligation was exercised, and is met.
     Holds,
-    /// Nothing wrong was found, but a search has stopped early, or its subject has never occurred.
+    /// Nothing wrong was found, but a search has stopped early, or a property has never applied.
     NotExhausted,
     /// The obligation is not met: for example, a property is violated, or a witness is missing.
     Fails,
 }
 
 impl Verdict {
-    /// The verdict on an obligation that is always decided.
+    /// `Holds` or `Fails`, for an obligation that cannot stay undecided.
     pub fn of(is_met: bool) -> Verdict {
         if is_met { Verdict::Holds } else { Verdict::Fails }
     }
 
-    /// The verdict on all `obligations` together. Without any, nothing was shown.
+    /// The worst verdict of all `obligations`. An empty list gives `NotExhausted`, because nothing was shown.
     pub fn worst(obligations: impl IntoIterator<Item = Verdict>) -> Verdict {
         obligations.into_iter().max().unwrap_or(Verdict::NotExhausted)
     }

@@ -4,16 +4,16 @@ use crate::check::ScopeReport;
 use katakv_model_actors::properties;
 use std::fmt;
 
-/// What is known of one property.
+/// The verdict on one property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PropertyVerdict {
-    /// It is violated in this scope.
+    /// The property is violated in this scope.
     Violated(&'static str),
     /// Not every state of this scope was seen.
     NotExhausted(&'static str),
-    /// What it is about has never occurred.
+    /// The property has never applied, like `linearizable` in scopes without reads.
     NotExercised,
-    /// Its subject has occurred, and it is true in every state.
+    /// The property has applied, and is true in every state.
     Holds,
 }
 
@@ -23,7 +23,7 @@ impl PropertyVerdict {
         PropertyVerdict::among(name, &Vec::from_iter(reports))
     }
 
-    /// As [`PropertyVerdict::of`], for some of the results.
+    /// Like [`PropertyVerdict::of`], for a selection of the reports.
     pub fn among(name: &str, reports: &[&ScopeReport]) -> PropertyVerdict {
         if let Some(report) = reports.iter().find(|report| report.failed().contains(&name)) {
             PropertyVerdict::Violated(report.scope.name)

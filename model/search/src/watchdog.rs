@@ -109,12 +109,14 @@ pub fn is_exceeded(stop: &Stop, started: Instant) -> bool {
     started.elapsed().as_secs() >= stop.seconds_max || is_out_of_memory(memory::resident_mib(), stop)
 }
 
-/// Runs `work`. If it exceeds the time or the memory of `stop`, this says so of `what`, and ends the process with `code`.
+/// Runs `work`. If it exceeds the time or the memory of `stop`, prints an error that calls the work `what`,
+/// and exits the process with `code`.
 pub fn within<T>(stop: Stop, what: &str, code: u8, work: impl FnOnce() -> T) -> T {
     let started = Instant::now();
     poll_during(POLL, work, || {
         if is_exceeded(&stop, started) {
-            let (seconds, mib) = (stop.seconds_max, memory_mib_max(&stop));
+            let seconds = stop.seconds_max;
+            let mib = memory_mib_max(&stop);
             note(format_args!(
                 "error: {what} needs more than {seconds} s or {mib} MiB. Allow more, or split it"
             ));

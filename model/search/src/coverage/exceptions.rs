@@ -1,8 +1,9 @@
-//! What occurs in no scope, and why. An exception that occurs after all is an error, like a missing one.
+//! The coverage items that occur in no scope, with reasons. It is an error if a listed item does occur, or if
+//! an item that never occurs is not listed.
 
 use super::Section;
 
-/// What does not occur, and why.
+/// Each exception: its section, its name, and why it never occurs.
 pub(crate) const ALL: &[(Section, &str, &str)] = &[
     (
         Section::Replies,

@@ -4,13 +4,13 @@ use katakv_core::{Epoch, Message, NodeId, Role};
 use katakv_model_actors::cluster::step::Step;
 use katakv_model_actors::{Action, Envelope, Msg, NetworkKind, State, StoreAfterCrash};
 
-/// A fault.
+/// A fault's name, and a test for whether it occurs in a step.
 pub(super) struct Fault {
     pub(super) name: &'static str,
     pub(super) seen: fn(&Step<'_>) -> bool,
 }
 
-/// A crash that keeps some of the records in flight.
+/// A crash that keeps `$keep` of its `$of` unsynced records.
 macro_rules! crash {
     ($name:literal, $keep:literal of $of:literal) => {
         fault($name, |step| {
@@ -52,7 +52,8 @@ pub(super) const ALL: &[Fault] = &[
     fault(
         "a message is lost: its receiver enters a later epoch without it",
         |step| {
-            let (before, after) = (step.before.network(), step.transition.state.network());
+            let before = step.before.network();
+            let after = step.transition.state.network();
             let delivered = usize::from(matches!(step.action, Action::Deliver { .. }));
             before.kind() == NetworkKind::Unordered
                 && before
@@ -128,7 +129,7 @@ fn store_after_crash(step: &Step<'_>, fate: StoreAfterCrash) -> bool {
     *store == fate && step.before.replica(*node).node().applied().index.0 > 0
 }
 
-/// Whether `one` ends before `other`, of the same leader.
+/// Whether both messages are appends of the same epoch, and `one` ends at a lower index than `other`.
 fn is_earlier_append(one: &Msg, other: &Msg) -> bool {
     let end = |msg: &Msg| match msg {
         Msg::Peer(Message::Append {

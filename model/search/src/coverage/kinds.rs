@@ -1,4 +1,5 @@
-//! The kinds of what occurs. Each is found by a match over all kinds, without a wildcard.
+//! The kinds of messages, requests, entries and so on that coverage counts. Each match here has no wildcard,
+//! so a new variant does not compile until it is counted.
 
 use katakv_core::{AckLevel, Base, Effect, Message, Outcome, Payload, Refusal, Reply, RequestBody, Timer};
 use katakv_model_actors::{Action, Loss, Msg};
@@ -70,7 +71,8 @@ kinds! {
 }
 
 kinds! {
-    /// Parts of a record: one of two new beginnings of the log, epoch and vote, a new end of the log.
+    /// The parts of a record: a new base of the log (compacted or installed), the epoch and vote, and a new
+    /// tail of the log.
     RecordPart of Base { Compacted, Installed, } and Hard, Tail
 }
 

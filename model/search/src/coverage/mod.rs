@@ -21,7 +21,7 @@ use kinds::{ActionKind, EffectKind, EntryKind, MessageKind, RecordPart, ReplyKin
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// What is counted.
+/// A category of the items that coverage counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Section {
     /// Branches that steps take.
@@ -64,7 +64,7 @@ impl Section {
         Section::Witnesses,
     ];
 
-    /// Its title.
+    /// The section's title.
     pub fn name(self) -> &'static str {
         match self {
             Section::Branches => "branches of the core",
@@ -81,7 +81,7 @@ impl Section {
         }
     }
 
-    /// The names of everything that can occur in it.
+    /// The names of all items of the section.
     pub fn names(self) -> Vec<&'static str> {
         match self {
             Section::Branches => Branch::ALL.iter().map(|branch| branch.name()).collect(),
@@ -98,10 +98,10 @@ impl Section {
     }
 }
 
-/// What has occurred: sections and places in them.
+/// The items that have occurred, each as its section and its index in [`Section::names`].
 pub type Seen = BTreeSet<(Section, usize)>;
 
-/// The correct rules, and marks for everything that occurs. The threads of a search share it.
+/// The correct rules, with a flag for each item that has occurred. The threads of a search share this value.
 pub(crate) struct Coverage {
     marks: [Box<[AtomicBool]>; Section::ALL.len()],
 }
@@ -136,7 +136,7 @@ impl Watcher for &Coverage {
 impl Coverage {
     fn mark(&self, section: Section, place: usize) {
         let mark = &self.marks[section as usize][place];
-        // It is mostly set already. Then no thread has to wait for another.
+        // The flag is usually set already. Reading it first keeps threads from contending for the write.
         if !mark.load(Ordering::Relaxed) {
             mark.store(true, Ordering::Relaxed);
         }

@@ -1,14 +1,15 @@
-//! Pairs of features. Two features can each be right alone and wrong together: a TTL and a retry, a snapshot and a
-//! crash. So every two of them must meet in some scope that is searched exhaustively, or there is a reason why
-//! they need not.
+//! Pairs of features. Two features can each be correct alone and wrong together, such as a TTL and a retry,
+//! or a snapshot and a crash. So each pair must occur together in some scope that is searched exhaustively,
+//! unless `EXCUSED` gives a reason.
 //!
-//! The features of a scope follow from its bounds. `features` names every bound, so a new one does not compile
-//! until it is decided here which feature it is.
+//! The features of a scope follow from its bounds. `features` names every bound, so a new one does not
+//! compile until it is decided here which feature it is.
 
 use katakv_core::{AckLevel, Limits};
 use katakv_model_actors::{Loss, NetworkKind, Scope, ScopeSet, Start, StoreAfterCrash, scopes};
 
-/// What two features need no scope of their own, and why: the first one together with each of the others.
+/// The pairs that need no scope, with reasons. Each row pairs its first feature with every feature in its
+/// list.
 const EXCUSED: &[(&str, &[&str], &str)] = &[
     (
         "delete",
@@ -139,7 +140,7 @@ const EXCUSED: &[(&str, &[&str], &str)] = &[
 /// Every feature, and whether `scope` has it.
 fn features(scope: &Scope) -> Vec<(&'static str, bool)> {
     let Scope {
-        // They say nothing about the world.
+        // These fields configure the search, and not the cluster.
         name: _,
         description: _,
         set: _,
@@ -164,7 +165,7 @@ fn features(scope: &Scope) -> Vec<(&'static str, bool)> {
         disks: _,
         epochs: _,
         heartbeats: _,
-        // An answer that comes late is part of the rollback check, and so is a start without bootstrap members.
+        // A late answer is part of the rollback check, and so is a start without bootstrap members.
         unanswered: _,
         older_cluster: _,
         pre_votes: _,
@@ -186,7 +187,7 @@ fn features(scope: &Scope) -> Vec<(&'static str, bool)> {
         sick,
         compactions,
         losses,
-        // It is beyond the promises.
+        // Simultaneous losses are outside the fault model.
         losses_at_once: _,
         retries: _,
         registrations,
@@ -199,7 +200,7 @@ fn features(scope: &Scope) -> Vec<(&'static str, bool)> {
         unsteady: _,
     } = scope;
     let Limits {
-        // Bounds of queues, windows and messages: a small one only lets more happen in a small scope.
+        // These bound queues, windows and messages. A small bound only lets more happen in a small scope.
         window: _,
         append_entries_max: _,
         append_bytes_max: _,
@@ -209,7 +210,7 @@ fn features(scope: &Scope) -> Vec<(&'static str, bool)> {
         transfer_heartbeats: _,
         clients_max: _,
         expired_max: _,
-        // Without pre-votes a replica campaigns whenever it may with them.
+        // Without pre-votes, a replica can still campaign whenever it could with them.
         pre_vote: _,
         // A pushed commit index is a heartbeat at another time.
         push_commit: _,
@@ -253,8 +254,8 @@ fn features(scope: &Scope) -> Vec<(&'static str, bool)> {
 /// Two features.
 pub type Pair = (&'static str, &'static str);
 
-/// Every two features that meet in no scope, although nothing says why they need not. Also the excuses that are out
-/// of date: the two do meet, or one of them does not exist.
+/// Returns two lists. The first has the pairs that share no scope and are not excused. The second has the
+/// excused pairs that are out of date, because they do share a scope, or one of the features does not exist.
 pub fn missing_and_out_of_date() -> (Vec<Pair>, Vec<Pair>) {
     let scopes = scopes::of(ScopeSet::Full);
     let of_scopes: Vec<_> = scopes.iter().map(features).collect();

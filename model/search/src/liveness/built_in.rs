@@ -1,4 +1,4 @@
-//! What KataKV promises to happen. Each promise is a goal that becomes true again whenever it is false.
+//! KataKV's built-in liveness properties. Each has a goal that must become true again whenever it is false.
 
 use crate::own::{Condition, Moment, Trouble};
 use katakv_core::{EntryId, Log, SessionRead};
@@ -9,20 +9,20 @@ use katakv_model_process::text::joined;
 
 /// A built-in liveness property.
 pub struct BuiltIn {
-    /// Its name.
+    /// The property's name.
     pub name: &'static str,
-    /// What it says, in full sentences.
+    /// What the property says, in full sentences.
     pub description: &'static str,
     /// The scopes in which the property is checked. The first has the limits of a server.
     scopes: &'static [&'static str],
     pub(super) one_stays_away: bool,
     is_about_writes: bool,
     goal: fn(&Moment<'_>) -> bool,
-    /// What is missing where the goal is false.
+    /// Describes what is missing in a state where the goal is false.
     missing: fn(&Moment<'_>) -> Option<String>,
 }
 
-/// Every one of them.
+/// All built-in liveness properties.
 pub static BUILT_IN: [BuiltIn; 5] = [
     BuiltIn {
         name: "after a leader dies, another serves",
@@ -99,7 +99,7 @@ pub static BUILT_IN: [BuiltIn; 5] = [
     },
 ];
 
-/// The members that do not stay away.
+/// The members of the group, except for the node that stays down.
 fn running<'a>(at: &'a Moment<'_>) -> impl Iterator<Item = &'a MemNode> {
     let nodes = at.state.all().map(|replica| replica.node());
     nodes.filter(|node| Some(node.id()) != at.away && properties::is_member(at.state, node.id()))
@@ -152,14 +152,15 @@ fn unfinished_move(at: &Moment<'_>) -> Option<String> {
     } else {
         format!("ends with {last}")
     };
-    let (from, to) = (moving.from, moving.to);
+    let from = moving.from;
+    let to = moving.to;
     Some(format!(
         "at {node}, the move from {from} to {to} stays unfinished, and the log of {to} {log}"
     ))
 }
 
 impl BuiltIn {
-    /// The one with this name.
+    /// The built-in property called `name`, ignoring case.
     pub fn find(name: &str) -> Option<&'static BuiltIn> {
         BUILT_IN
             .iter()
@@ -171,7 +172,7 @@ impl BuiltIn {
         self.is_about_writes && scope.all_writes() == 0
     }
 
-    /// The one that must catch `mutant`, if it is one of these.
+    /// The built-in liveness property that must catch `mutant`, if any.
     pub fn catching(mutant: &Mutant) -> Option<&'static BuiltIn> {
         BuiltIn::find(mutant.caught_by.name())
     }
@@ -185,7 +186,7 @@ impl BuiltIn {
     }
 }
 
-/// That the goal is true, or that it is false.
+/// The condition that the property's goal has the given truth value.
 impl Condition for (&BuiltIn, bool) {
     fn text(&self) -> &str {
         self.0.name

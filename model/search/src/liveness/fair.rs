@@ -1,11 +1,13 @@
-//! The runs that liveness is about.
+//! The fair runs over which liveness is checked.
 //!
-//! The faults may end in any state of the scope. What is in flight between replicas is then lost. Since any of it may have
-//! arrived before, that covers every pattern of loss. A restarted replica's questions and their answers are different, because
-//! a new connection repeats them. They may arrive, or be lost when the first timer fires. From there on:
+//! The faults may end in any state of the scope. The messages in flight between replicas are then lost. This
+//! covers every pattern of loss, because any of them may have arrived before. The questions and answers of a
+//! rollback check are an exception, because a new connection repeats them. They may arrive, or be lost when
+//! the first timer fires. After the faults have ended:
 //!
 //! - Every message arrives and every record is synced, in any order that the network allows.
-//! - A timer fires only when nothing is left to deliver or sync. Timers fire in rounds, each once a round, in any order.
+//! - A timer fires only when nothing is left to deliver or sync. Timers fire in rounds, each once a round,
+//!   in any order.
 //! - An election timer does not fire while a leader's heartbeat would restart it.
 //!
 //! So a cycle in which a timer fires is fair: it leaves out no message, no disk and no timer.
@@ -20,10 +22,10 @@ use katakv_model_trace::Trace;
 use std::iter;
 use std::sync::Arc;
 
-/// A run is followed for so many epochs beyond those of the scope.
+/// How many epochs beyond the scope's bound a fair run is followed.
 const EPOCHS_BEYOND: u64 = 12;
 
-/// A state, and in which part of a run it is.
+/// A state, and the phase of the run in which it occurs.
 #[derive(Clone)]
 pub struct Point {
     /// The state.
@@ -40,9 +42,11 @@ pub struct Point {
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Part {
     Faults,
-    /// The faults have just ended. Many states lead to one such point, from which each node may stay away.
+    /// The faults have just ended, but the node that stays down is not chosen yet. Many states lead to the
+    /// same such point.
     Ended,
-    /// `fired` has a bit for each node whose timer has fired in this round.
+    /// The fair phase. `away` is the node that stays down. `fired` has a bit for each node whose timer has
+    /// fired in this round.
     Fair {
         away: Option<NodeId>,
         fired: u8,
@@ -64,7 +68,8 @@ impl Point {
         }
     }
 
-    /// The points along a path before the faults end. `states` are the first one, and one after each step.
+    /// The points along a path before the faults end. `states` has the first state, and the state after each
+    /// step.
     pub fn along(states: &[State], steps: &[Action]) -> Vec<Point> {
         let arrivals = iter::once(None).chain(states.iter().zip(steps).map(Some));
         let points = states.iter().zip(arrivals);
@@ -94,14 +99,16 @@ impl Point {
         self.part != Part::Ended
     }
 
-    /// The same only for points at which every replica has the same name and state, and the same timers have fired.
+    /// A key that is equal for two points only if each replica has the same name and state in both, and the
+    /// same timers have fired.
     pub fn identity(&self) -> (u64, Part) {
         let mut state = self.state.clone();
         state.update_digest(false);
         (state.digest(), self.part)
     }
 
-    /// Why the running voters are no majority, if a lost disk is the reason. No protocol is live then.
+    /// Explains why the running voters are not a majority, if a lost disk is the reason. No protocol can make
+    /// progress then.
     pub fn without_majority(&self) -> Option<String> {
         let Point { state, .. } = self;
         (self.is_fair() && state.history.lost != 0).then_some(())?;
@@ -139,13 +146,14 @@ impl Point {
 
 /// Generates the steps of a run for liveness checking: first a phase with faults, then a fair phase without.
 pub struct Runs {
-    /// The cluster until the faults end.
+    /// The cluster that takes the steps before the faults end.
     pub faulty: Cluster,
     fair: Cluster,
     one_stays_away: bool,
-    /// What these see of the last step still counts when the faults end, so it tells points apart until then.
+    /// The property's conditions. What they read of the last step still counts when the faults end, so until
+    /// then it is part of a point's digest.
     conditions: Vec<Arc<dyn Condition>>,
-    /// Whether one of them sees the state before the last step.
+    /// Whether one of the conditions reads the state before the last step.
     keeps_before: bool,
 }
 
@@ -185,7 +193,7 @@ impl Runs {
         }
     }
 
-    /// Identifies a point, up to renaming if the scope says so.
+    /// A digest of `point`. It ignores the replicas' names if the scope uses symmetry.
     pub(super) fn digest(&self, point: &Point) -> u64 {
         let Point {
             state, last, part, ..
@@ -216,7 +224,7 @@ impl Runs {
         renamed.min().expect("a state has canonical names")
     }
 
-    /// What can follow `point`. There is nothing if the run cannot be followed further.
+    /// The points that can follow `point`. Empty if the run cannot be followed further.
     pub fn steps(&self, point: &Point) -> Vec<Point> {
         let state = &point.state;
         match point.part {
@@ -227,7 +235,9 @@ impl Runs {
                     let next = self.faulty.follow(state, &action)?.state;
                     Some(self.point(state, action, next, Part::Faults))
                 });
-                iter::once(self.calm(point, Part::Ended)).chain(steps).collect()
+                iter::once(self.drop_lost_messages(point, Part::Ended))
+                    .chain(steps)
+                    .collect()
             }
             Part::Ended => {
                 let away = ids(state).filter(|_| self.one_stays_away).map(Some);
@@ -264,15 +274,16 @@ impl Runs {
                 fired,
                 may_lose,
             };
-            Some(self.tidy(self.point(state, action, next, part)))
+            Some(self.normalize(self.point(state, action, next, part)))
         });
         steps.collect()
     }
 
     /// The first point of the fair run that begins at `point`.
     pub fn end_faults(&self, point: &Point, away: Option<NodeId>) -> Point {
-        let (fired, may_lose) = (0, true);
-        self.calm(
+        let fired = 0;
+        let may_lose = true;
+        self.drop_lost_messages(
             point,
             Part::Fair {
                 away,
@@ -282,8 +293,8 @@ impl Runs {
         )
     }
 
-    fn calm(&self, point: &Point, part: Part) -> Point {
-        let mut calm = Point {
+    fn drop_lost_messages(&self, point: &Point, part: Part) -> Point {
+        let mut next = Point {
             is_step: false,
             part,
             ..point.clone()
@@ -291,13 +302,13 @@ impl Runs {
         if self.keeps_before {
             // In the initial state, `before` defaults to the state itself. Save a copy now, so that `before`
             // still has the messages that are dropped below.
-            calm.before.get_or_insert_with(|| Box::new(point.state.clone()));
+            next.before.get_or_insert_with(|| Box::new(point.state.clone()));
         }
-        calm.state.keep_messages_once(is_repeated);
-        self.tidy(calm)
+        next.state.keep_messages_once(is_repeated);
+        self.normalize(next)
     }
 
-    /// Each action, and the timers that have fired in the round after it.
+    /// The actions that a fair run can take in `state`, each with the value of `fired` after it.
     fn fair_actions(&self, state: &State, away: Option<NodeId>, fired: u8) -> Vec<(Action, u8)> {
         let running = || ids(state).filter(|id| Some(*id) != away);
         let syncs = running()
@@ -359,9 +370,10 @@ impl Runs {
             .collect()
     }
 
-    /// The point without the count of its timeouts, and without messages of or for the node that stays away.
-    fn tidy(&self, mut point: Point) -> Point {
-        let (away, state) = (point.away(), &mut point.state);
+    /// Resets the counts of timeouts in `point`, and drops the messages from and to the node that stays down.
+    fn normalize(&self, mut point: Point) -> Point {
+        let away = point.away();
+        let state = &mut point.state;
         state.keep_messages_once(|envelope| {
             away.is_none_or(|away| ![envelope.from, envelope.to].contains(&away))
         });
@@ -382,7 +394,8 @@ impl Runs {
     }
 }
 
-/// Whether a message is not lost with its connection. Clients retry, and a restarted replica asks again on each new connection.
+/// Whether a message survives the loss of its connection, because its sender repeats it. Clients retry, and a
+/// restarted replica asks again on each new connection.
 pub fn is_repeated(envelope: &Envelope) -> bool {
     matches!(envelope.msg, Msg::Request(_) | Msg::Reply(..)) || is_of_rollback_check(envelope)
 }

@@ -1,4 +1,5 @@
-//! The points that a search has reached, numbered breadth-first, and the fair steps along which the goal stays owed.
+//! The graph in which the liveness search looks for a cycle. It has the reached points, numbered
+//! breadth-first, and the fair steps during which the goal stays owed.
 
 use katakv_model_actors::world::digest::Digest;
 use std::collections::HashMap;
@@ -9,13 +10,14 @@ use std::ops::Range;
 #[derive(Default)]
 pub(super) struct Graph {
     numbers: HashMap<u64, u32, BuildHasherDefault<Digest>>,
-    /// The key of each point, the point before it, and which of that one's steps leads to it.
+    /// For each point: its key, its parent, and the index of the parent's step that leads to it.
     points: Vec<(u64, u32, u32)>,
-    /// For each point that is expanded: where its `edges` are, and whether they are timeouts.
+    /// For each expanded point: its range in `edges`, and whether those edges are timeouts.
     expanded: Vec<(Range<u32>, bool)>,
     edges: Vec<u32>,
-    /// A point of a cycle without a timeout, if [`Graph::cycle`] has met one. Such a cycle is not fair, and no proof either.
-    pub(super) storm: Option<usize>,
+    /// A point on a cycle without a timeout, if [`Graph::cycle`] has found one. Such a cycle is not fair, so
+    /// it is no counterexample. But the search then cannot show that the property holds.
+    pub(super) unfair_cycle: Option<usize>,
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -40,7 +42,7 @@ impl Graph {
         !self.edges.is_empty()
     }
 
-    /// The number of the point, and whether it is new.
+    /// Adds the point with this key, unless it is known. Returns its number, and whether it is new.
     pub(super) fn add(&mut self, key: u64, (from, choice): (usize, usize)) -> (u32, bool) {
         let next = self.points.len() as u32;
         let number = *self.numbers.entry(key).or_insert(next);
@@ -55,7 +57,7 @@ impl Graph {
         self.expanded.push((first..self.edges.len() as u32, are_timeouts));
     }
 
-    /// The shortest way to a point.
+    /// The shortest path to the point `to`, as the index of the step to take at each point.
     pub(super) fn choices(&self, to: usize) -> Vec<usize> {
         let backwards = iter::successors(Some(to), |point| Some(self.points[*point].1 as usize));
         let mut choices = Vec::from_iter(
@@ -67,17 +69,19 @@ impl Graph {
         choices
     }
 
-    /// How far the last point that is expanded is from the first one.
+    /// The number of steps from the first point to the last expanded one.
     pub(super) fn depth(&self) -> usize {
         self.expanded()
             .checked_sub(1)
             .map_or(0, |last| self.choices(last).len())
     }
 
-    /// A cycle with a timeout: the nearest of its points at which a timer fires, and the keys from there back to it.
+    /// Finds a cycle with a timeout. Returns its shallowest point at which a timer fires, and the keys of the
+    /// points that lead from there back to that point.
     pub(super) fn cycle(&mut self) -> Option<(usize, Vec<u64>)> {
         let mut visits = vec![Visit::Never; self.expanded.len()];
-        let (mut roots, mut path) = (0..visits.len(), Vec::<(usize, Range<u32>)>::new());
+        let mut roots = 0..visits.len();
+        let mut path = Vec::<(usize, Range<u32>)>::new();
         loop {
             let next = match path.last_mut().map(|(point, edges)| (*point, edges.next())) {
                 None => roots.next()?,
@@ -107,7 +111,7 @@ impl Graph {
                             .take(cycle.count());
                         return Some((entry, around.map(|point| self.points[point].0).collect()));
                     }
-                    self.storm.get_or_insert(next);
+                    self.unfair_cycle.get_or_insert(next);
                 }
                 Some(Visit::Done) | None => {}
             }
@@ -127,7 +131,7 @@ mod tests {
                 graph.add(10 + point as u64, (0, 0));
                 graph.expand(edges, point == timeout);
             }
-            (graph.cycle(), graph.storm.is_some())
+            (graph.cycle(), graph.unfair_cycle.is_some())
         };
         assert_eq!(
             cycle(&[&[1, 2], &[3], &[3], &[4]], 3),

@@ -1,6 +1,9 @@
-//! A counterexample to liveness is an ordinary trace, in a scope with more timeouts. A lost message is never delivered in it,
-//! and a node that stays away takes no step. So every command reads it, and real nodes replay it. Its claim says where the
-//! faults end, who stays away, and where the cycle begins.
+//! Converts between fair runs and traces.
+//!
+//! A counterexample to liveness is an ordinary trace, in a scope that allows more timeouts. A lost message is
+//! never delivered in the trace, and a node that stays down takes no step. So every command can read the
+//! trace, and real nodes can replay it. Its claim says where the faults end, which node stays down, and where
+//! the cycle begins.
 
 use super::Liveness;
 use super::fair::{Point, Runs};
@@ -12,25 +15,26 @@ use katakv_model_trace::{Claimed, FairRun, Trace};
 const MORE_TIMEOUTS: &str =
     "epochs=100,heartbeats=100,pre_votes=100,unanswered=true,unsteady=[],skip_no_op_deliveries=false";
 
-/// The place of the latest earlier point to which the last one leads back, with a timeout on the way.
-pub(super) fn closes(points: &[Point]) -> Option<usize> {
+/// The index of the latest earlier point that equals the last point, with a timeout between the two. `None`
+/// if `points` do not end in such a fair cycle.
+pub(super) fn find_cycle_start(points: &[Point]) -> Option<usize> {
     let end = points.last().filter(|end| end.is_fair())?.identity();
     let fires = |point: &Point| matches!(point.step(), Some(Action::Timeout { .. }));
     let before_a_timeout = &points[..points.iter().rposition(fires)?];
     before_a_timeout.iter().rposition(|point| point.identity() == end)
 }
 
-/// The points of a run so far, and whether the goal is owed at each.
+/// The points of a run so far, and since when the goal has been owed.
 pub struct Followed<'a> {
     property: &'a Liveness,
     cluster: &'a Cluster,
     points: Vec<Point>,
-    /// The place of the first point since which the goal has been owed.
+    /// The index of the point since which the goal has been owed without a break.
     owed_since: Option<usize>,
 }
 
 impl<'a> Followed<'a> {
-    /// Before the first point.
+    /// Creates a run without any points.
     pub fn new(property: &'a Liveness, cluster: &'a Cluster) -> Followed<'a> {
         Followed {
             property,
@@ -42,7 +46,7 @@ impl<'a> Followed<'a> {
 
     /// Extends the run by `point`.
     pub fn push(&mut self, point: Point) -> Result<(), Trouble> {
-        let [_, is_owed] = self.property.debt(
+        let [_, is_owed] = self.property.goal_status(
             self.owed_since.is_some(),
             self.cluster,
             &point,
@@ -61,7 +65,7 @@ impl<'a> Followed<'a> {
     /// The number of the first step of a fair cycle in which the run ends, if the goal is owed all around it.
     pub fn cycle_from(&self) -> Option<usize> {
         let since = self.owed_since?;
-        let start = since + closes(&self.points[since..])?;
+        let start = since + find_cycle_start(&self.points[since..])?;
         let is_excused = self.points[start..]
             .iter()
             .any(|point| self.property.excuses(point));
@@ -74,7 +78,8 @@ fn steps(points: &[Point]) -> impl Iterator<Item = &Action> {
 }
 
 impl Liveness {
-    /// Follows `faulty`, which are the points until the faults end, and then the `fair` steps. `None` if these are no fair run.
+    /// Replays a run: the points `faulty`, until the faults end, and then the `fair` steps. Returns `None` if
+    /// that is not a fair run.
     pub fn follow<'a>(
         &'a self,
         runs: &'a Runs,
@@ -103,16 +108,18 @@ impl Liveness {
         Ok(Some(followed))
     }
 
-    /// The trace of `points`, whose cycle leads back to the one at `cycle_start`. If no scope allows the fair steps, the trace
-    /// ends with the faults, and the text has them as comments.
-    pub(super) fn told(
+    /// Converts `points` to a trace, whose cycle leads back to the point at `cycle_start`. If no scope allows
+    /// the fair steps, the trace stops where the faults end, and the returned text has those steps as
+    /// comments.
+    pub(super) fn to_trace(
         &self,
         runs: &Runs,
         mutant: Option<&Mutant>,
         points: &[Point],
         cycle_start: Option<usize>,
     ) -> (Claimed, String) {
-        let (scope, mutant) = (runs.faulty.scope, mutant.map(|mutant| mutant.name));
+        let scope = runs.faulty.scope;
+        let mutant = mutant.map(|mutant| mutant.name);
         let all = Vec::from_iter(steps(points).cloned());
         let mut run = FairRun {
             faulty_steps: points[1..]
@@ -126,23 +133,23 @@ impl Liveness {
         let wider = networks.map(|network| scopes::with(scope, &format!("{MORE_TIMEOUTS}{network}")));
         let scopes = [scope].into_iter().chain(wider.into_iter().flatten());
         let mut traces = scopes.map(|scope| Trace::new(scope.name, mutant, all.clone()));
-        let mut untold = String::new();
+        let mut omitted_steps = String::new();
         let possible = traces.find(|trace| {
             trace
                 .cluster()
                 .is_ok_and(|cluster| trace.replay(&cluster).is_ok())
         });
         let trace = possible.unwrap_or_else(|| {
-            untold += "\n# No scope allows the steps that follow the trace below:";
+            omitted_steps += "\n# No scope allows the steps that follow the trace below:";
             for (number, step) in (1..).zip(&all).skip(run.faulty_steps) {
-                untold.extend(run.before(number).iter().map(|mark| format!("\n# {mark}")));
-                untold += &format!("\n# {number}. {step}");
+                omitted_steps.extend(run.before(number).iter().map(|mark| format!("\n# {mark}")));
+                omitted_steps += &format!("\n# {number}. {step}");
             }
             run.cycle_from = None;
             Trace::new(scope.name, mutant, all[..run.faulty_steps].to_vec())
         });
         let mut claimed = Claimed::new(trace, self.question.clone());
         claimed.claim.run = Some(run);
-        (claimed, untold)
+        (claimed, omitted_steps)
     }
 }

@@ -13,19 +13,21 @@ use katakv_model_process::{memory, text::grouped};
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
-/// What to do about a goal that is true from the start.
+/// The advice for a goal that is true from the start.
 const AGAIN: &str = "With `--whenever true` the goal must become true again whenever it is false";
 
-/// Three replicas have six renamings, so a cycle that closes up to a renaming closes exactly within so many laps.
+/// The most times that a path goes round a cycle. Three replicas have six renamings, so a cycle that closes
+/// only up to a renaming closes exactly within this many laps.
 const LAPS_MAX: usize = 7;
 
 /// Why a search has ended.
 pub(super) enum End {
     Exhausted(Exhaustive),
     Limit,
-    /// The choices that lead into a cycle, and the keys around it.
+    /// A counterexample: the choices that lead into the cycle, and the keys of the points around it.
     Cycle(Vec<usize>, Vec<u64>),
-    /// A condition cannot be evaluated after these choices. Without a reason it is a constraint.
+    /// A condition cannot be evaluated after these choices. The text is the reason. It is `None` if the
+    /// condition is one of the user's constraints.
     Error(Vec<usize>, Option<String>),
 }
 
@@ -33,14 +35,15 @@ pub(super) struct Search<'a> {
     property: &'a Liveness,
     runs: &'a Runs,
     pub(super) started: Instant,
-    /// `None` once the search has ended, and only its path is left to build.
+    /// The time limit. `None` once the search has ended, and only its path is left to build.
     time: Option<Duration>,
     pub(super) graph: Graph,
     /// Whether `whenever` was true somewhere.
     has_applied: bool,
     /// The first point from which a fair run could not be followed further.
     cut: Option<usize>,
-    /// Whether the goal was owed at a point about which the property says nothing.
+    /// Whether the goal was owed at a point where lost disks leave no majority, so that the property requires
+    /// nothing.
     pub(super) has_excused: bool,
 }
 
@@ -58,7 +61,8 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Searches breadth-first. It looks for a cycle whenever the graph has doubled, so it finds one in a scope that is too large, too.
+    /// Searches breadth-first. Looks for a cycle each time that the graph has doubled, so that it can find
+    /// one even in a scope that is too large to exhaust.
     pub(super) fn run(&mut self, progress: &mut dyn FnMut(&Progress)) -> End {
         let stopped = self.expand_all(progress).err();
         let exhaustive = Exhaustive::of(&self.runs.faulty, self.graph.len(), self.graph.expanded());
@@ -70,10 +74,10 @@ impl<'a> Search<'a> {
 
     /// A point from which the search could not decide what happens.
     fn undecided(&self) -> Option<usize> {
-        self.cut.or(self.graph.storm)
+        self.cut.or(self.graph.unfair_cycle)
     }
 
-    /// The verdict, whether the property was exercised, and the same in words.
+    /// The verdict, whether the property was exercised, and the verdict in words.
     pub(super) fn verdict(&self, end: &End) -> (Verdict, bool, String) {
         let open = |why: &str| (Verdict::NotExhausted, true, why.to_owned());
         let idle = |why: &str| (Verdict::NotExhausted, false, format!("not exercised: {why}"));
@@ -110,13 +114,14 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// The points of the run that shows why the search has ended, and the place of the one to which the last leads back.
+    /// The points of the run that shows why the search has ended, and the index of the point where its cycle
+    /// begins.
     pub(super) fn run_to_show(&mut self, end: &End) -> (Option<Vec<Point>>, Option<usize>) {
         match end {
             End::Cycle(choices, cycle) => {
                 let entry = self.runs.faulty.prefix.len() + choices.len();
                 let points = self.path(choices, cycle);
-                let start = lasso::closes(&points[entry..]).map(|start| entry + start);
+                let start = lasso::find_cycle_start(&points[entry..]).map(|start| entry + start);
                 (Some(points), start)
             }
             End::Error(choices, _) => (Some(self.path(choices, &[])), None),
@@ -129,18 +134,23 @@ impl<'a> Search<'a> {
     }
 
     fn expand_all(&mut self, progress: &mut dyn FnMut(&Progress)) -> Result<(), End> {
-        let (stop, is_owed_once) = (self.runs.faulty.scope.stop, self.property.is_owed_once());
+        let stop = self.runs.faulty.scope.stop;
+        let is_owed_once = self.property.is_owed_once();
         self.has_applied = is_owed_once;
         // The prefix is a part of every run: the goal may become due in it, and be reached in it.
-        let (mut prefix, mut is_owed) = (self.runs.start(), is_owed_once);
+        let mut prefix = self.runs.start();
+        let mut is_owed = is_owed_once;
         for point in &prefix {
             is_owed = self.is_owed(is_owed, point, |_| Vec::new())?;
         }
         let start = prefix.pop().expect("a run has a first point");
         self.graph.add(self.key(&start, is_owed), (0, 0));
-        let (mut frontier, mut states, mut polled) = (VecDeque::from([(start, is_owed)]), 1, Instant::now());
+        let mut frontier = VecDeque::from([(start, is_owed)]);
+        let mut states = 1;
+        let mut polled = Instant::now();
         while let Some((point, was_owed)) = frontier.pop_front() {
-            let (from, mut edges) = (self.graph.expanded(), Vec::new());
+            let from = self.graph.expanded();
+            let mut edges = Vec::new();
             let is_open = was_owed || !is_owed_once;
             let steps = if is_open {
                 self.runs.steps(&point)
@@ -206,8 +216,10 @@ impl<'a> Search<'a> {
             return Err(End::Error(choices(&self.graph), None));
         }
         let time = self.time.map(|time| time.saturating_sub(self.started.elapsed()));
-        let debt = self.property.debt(was_owed, &self.runs.faulty, point, time);
-        let [is_due, is_owed] = debt.map_err(|trouble| match trouble {
+        let status = self
+            .property
+            .goal_status(was_owed, &self.runs.faulty, point, time);
+        let [is_due, is_owed] = status.map_err(|trouble| match trouble {
             Trouble::Time => End::Limit,
             Trouble::Error(why) => End::Error(choices(&self.graph), Some(why)),
         })?;
@@ -215,9 +227,10 @@ impl<'a> Search<'a> {
         Ok(is_owed)
     }
 
-    /// The points of the prefix, those by `choices`, and then those around a cycle.
+    /// The points of the prefix, then those that `choices` lead through, and then those around `cycle`.
     fn path(&mut self, choices: &[usize], cycle: &[u64]) -> Vec<Point> {
-        let (runs, mut path) = (self.runs, self.runs.start());
+        let runs = self.runs;
+        let mut path = self.runs.start();
         let steps = |path: &[Point]| runs.steps(&path[path.len() - 1]);
         for choice in choices {
             path.push(steps(&path).swap_remove(*choice));
@@ -225,13 +238,14 @@ impl<'a> Search<'a> {
         self.time = None;
         for _ in 0..LAPS_MAX {
             for key in cycle {
-                // Two steps may lead to one state, and only one of them reach a goal that names the last step.
+                // Two steps may lead to the same state, while only one of them reaches a goal that reads the
+                // last step. Take a step after which the goal is still owed.
                 let next = steps(&path).into_iter().find(|next| {
                     self.key(next, true) == *key && self.is_owed(true, next, |_| Vec::new()).unwrap_or(true)
                 });
                 path.extend(next);
             }
-            if lasso::closes(&path[runs.faulty.prefix.len() + choices.len()..]).is_some() {
+            if lasso::find_cycle_start(&path[runs.faulty.prefix.len() + choices.len()..]).is_some() {
                 break;
             }
         }

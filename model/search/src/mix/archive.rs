@@ -1,15 +1,16 @@
-//! Where walks begin: mostly not at the start, but where an earlier walk has shown something new (Ecoffet et
-//! al., *First return, then explore*, 2021). So rare events add up along a path.
+//! The archive of states from which random walks start. Most walks start where an earlier walk has found
+//! something new, and not in the initial state (Ecoffet et al., *First return, then explore*, 2021). So rare
+//! events add up along a path.
 
 use super::rng::Rng;
 use std::collections::HashMap;
 
 /// The end of a path, from which a walk can go on.
 pub trait PathEnd: Clone {
-    /// Of two paths to one situation, the archive keeps the one that costs less.
+    /// The cost of the path. Of two paths to the same situation, the archive keeps the cheaper one.
     fn cost(&self) -> (usize, usize);
 
-    /// How many times as often as usual a walk begins here.
+    /// How strongly the archive prefers this end as the start of a walk. The default is 1.
     fn weight(&self) -> usize {
         1
     }
@@ -48,7 +49,8 @@ impl<E: PathEnd> Archive<E> {
         Some(&self.situations[*self.places.get(&situation)?].1)
     }
 
-    /// The rarest of a few. Now and then none.
+    /// Draws up to four situations at random, and returns the path to the rarest. Sometimes draws none, and
+    /// returns `None`.
     pub fn draw(&mut self, rng: &mut Rng) -> Option<&E> {
         let few = rng.below(5).min(self.situations.len());
         let drawn = (0..few).map(|_| rng.below(self.situations.len()));

@@ -1,4 +1,4 @@
-//! The measure of the search: which mutants it catches, without being told their scopes.
+//! Measures the mixed search by the mutants that it catches without knowing their scopes.
 
 use super::{Mixed, Plan, left};
 use crate::check::Verdict;
@@ -8,17 +8,18 @@ use katakv_model_proof::threads::side_by_side;
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-/// A witness is missing if the correct protocol has shown it in so many of the same scopes, and the mutant in
-/// none.
+/// A mutant lacks a witness if the correct protocol has shown it in this many scopes, and the mutant in none
+/// of the same scopes.
 const SHOWN_MIN: usize = 12;
 
-/// What became of one mutant.
+/// The result of the search for one mutant.
 pub struct Hunt {
     /// The mutant.
     pub mutant: &'static Mutant,
-    /// The property that it has violated, or what has never happened.
+    /// The property that the mutant has violated, or the witness that it has never shown. `None` if it was
+    /// not caught.
     pub caught_by: Option<String>,
-    /// What its search has seen until then.
+    /// What the search of the mutant has seen until then.
     pub mixed: Mixed,
 }
 
@@ -48,7 +49,7 @@ pub fn hunt(plan: &Plan, mutants: &[&'static Mutant], progress: &mut dyn FnMut(S
             Some(Plan { mutant, ..*plan }.walk(number, &has_time))
         });
         let correct = results.pop().expect("the correct protocol is the last one");
-        // What the correct protocol violates too says nothing about a mutant.
+        // If the correct protocol fails in this scope too, a violation says nothing about a mutant.
         if correct.verdict() == Verdict::Fails {
             continue;
         }

@@ -1,4 +1,5 @@
-//! Scopes that have given features: a small one to exhaust, and large ones to walk.
+//! Generates scopes with given features: a small one for an exhaustive search, and large ones for random
+//! walks.
 
 use super::features::{FEATURES, Feature, Features, OTHER_LIMITS, VARIATIONS};
 use super::rng::Rng;
@@ -11,13 +12,15 @@ fn with(scope: Scope, bounds: &str) -> Scope {
     scopes::with(scope, bounds).unwrap_or_else(|why| unreachable!("{bounds} in {}: {why}", scope.name))
 }
 
-/// The same, unless the scope would be refused, or be beyond the assumptions about faults.
+/// Applies `bounds` to `scope`. Returns `scope` unchanged if the result would be invalid, or outside the
+/// fault model.
 fn with_if_possible(scope: Scope, bounds: &str) -> Scope {
     let other = scopes::with(scope, bounds).ok();
     other.filter(|other| !other.trusts_old_disks()).unwrap_or(scope)
 }
 
-/// The features that lose disks share one key, so their losses are added up.
+/// Lets `feature` occur `count` times in `scope`. The features that lose disks share one key, so their losses
+/// are added up.
 fn with_feature(scope: Scope, feature: &Feature, count: usize) -> Scope {
     let mut next = with(scope, &feature.bounds.replace('#', &count.to_string()));
     if next.losses != scope.losses {
@@ -27,7 +30,8 @@ fn with_feature(scope: Scope, feature: &Feature, count: usize) -> Scope {
     next
 }
 
-/// If there is a client, and nothing else needs writes, it makes them itself.
+/// Lets the scope's client actor send the writes, at these `levels`. Changes nothing if the scope has no
+/// client, or another feature needs the scope's own writes.
 fn with_client_writes(scope: Scope, levels: &str) -> Scope {
     scope.client.map_or(scope, |client| {
         let bounds = format!("writes=0,client={{writes=[{levels}],reads={}}}", client.reads);
@@ -35,7 +39,7 @@ fn with_client_writes(scope: Scope, levels: &str) -> Scope {
     })
 }
 
-/// One write, and each of the features once. A move is half done.
+/// A small scope that allows one write, and each of the features once. A move starts in its last stage.
 pub(super) fn small(features: Features) -> Scope {
     let add = |scope, feature| with_feature(scope, feature, 1);
     let scope = features.each().fold(with(Scope::BASE, PLAIN), add);
@@ -43,7 +47,9 @@ pub(super) fn small(features: Features) -> Scope {
     with(scope, "recoverability=true")
 }
 
-/// A scope to walk. One in three has upheavals in place of the `features`, since most lost writes lie where those meet.
+/// Draws a scope for random walks. One scope in three ignores `features`, and has a random set of upheavals
+/// instead: features that change which replicas have the data or decide. Most lost writes occur where those
+/// combine.
 pub(super) fn walked(features: Features, rng: &mut Rng) -> Scope {
     let share = rng.one_of(&[0.0, 0.15, 0.3, 0.7]);
     let others = Features::of((0..FEATURES.len()).filter(|_| rng.share() < share));
@@ -59,12 +65,13 @@ pub(super) fn walked(features: Features, rng: &mut Rng) -> Scope {
     with(scope, "recoverability=true")
 }
 
-/// These features, several times each.
+/// A large scope that allows each of `features` up to four times.
 fn large(features: Features, limits: &[(usize, &[&str])], rng: &mut Rng) -> Scope {
     let add = |scope, feature| with_feature(scope, feature, 1 + rng.below(4));
     let mut scope = features.each().fold(with(Scope::BASE, PLAIN), add);
     scope.limits = Limits::of_server();
-    let (epochs, writes) = (rng.one_of(&[2, 3, 4, 6, 9, 9]), 2 + rng.below(3));
+    let epochs = rng.one_of(&[2, 3, 4, 6, 9, 9]);
+    let writes = 2 + rng.below(3);
     let budgets = format!("epochs={epochs},writes={writes},heartbeats=40,pre_votes=30");
     // A message without effect would stay in flight, and be tried again at each step.
     scope = with(
@@ -77,7 +84,8 @@ fn large(features: Features, limits: &[(usize, &[&str])], rng: &mut Rng) -> Scop
     varied(varied(scope, VARIATIONS, rng), limits, rng)
 }
 
-/// The same with few messages for each request, and little else that can happen. A walk gets several times as far in it.
+/// Like [`large`], but with few messages per request, and few other possible steps. A walk gets several times
+/// as far in such a scope.
 fn lean(features: Features, rng: &mut Rng) -> Scope {
     let scope = large(features, OTHER_LIMITS, rng);
     let scope = with(
@@ -119,7 +127,8 @@ mod tests {
         drawn.push(small(Features(3)));
         let fields = Vec::from_iter(drawn.iter().map(Scope::fields));
         let is_constant = |key: &&String| fields.iter().all(|other| other[*key] == fields[0][*key]);
-        // A reduction of the search, the way beyond the fault model, and a check that every scope has.
+        // These are a reduction of the search, a switch that leaves the fault model, and a check that every
+        // scope has.
         let general = ["drop_dead_messages", "losses_at_once", "recoverability"];
         let of_one_scope = ["older_cluster", "sandbox", "takes_turns"];
         let mut undrawn = [general, of_one_scope].concat();

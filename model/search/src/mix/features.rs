@@ -1,18 +1,20 @@
-//! What is mixed. A new feature, or a new key of a scope, gets a line in one of the two tables.
+//! The features and bounds that `mix` combines. A new feature, or a new key of a scope, needs a line in one
+//! of the tables here.
 
 use katakv_core::{Effect, Message, Reply, Role, Store};
 use katakv_model_actors::cluster::step::Step;
 use katakv_model_actors::{Action, Loss, State};
 
-/// A feature or a fault. Every two of them are searched together, and every three are walked.
+/// A feature or a fault. Each pair of them is searched exhaustively, and each triple by random walks.
 pub struct Feature {
-    /// Its name in the matrix.
+    /// The feature's name in the matrix.
     pub name: &'static str,
-    /// What a scope needs for it, as for `--with`. `#` is how often it may occur.
+    /// The bounds that enable the feature, in the syntax of `--with`. `#` stands for how often it may occur.
     pub(super) bounds: &'static str,
-    /// Whether it occurs in this step. That it was allowed, or asked for, is not enough.
+    /// Whether the feature really occurs in a step. It is not enough that it was allowed, or asked for.
     occurs: fn(&Step<'_>) -> bool,
-    /// Whether it changes which replicas have the data, or which of them decide.
+    /// Whether the feature is an *upheaval*: it changes which replicas have the data, or which of them
+    /// decide.
     is_upheaval: bool,
 }
 
@@ -50,8 +52,8 @@ pub const FEATURES: &[Feature] = &[
     feature("client", "client={writes=[],reads=#}", |step| grows(step, |state| state.client().map(|client| client.answered))),
 ];
 
-/// What else a walked scope may have: in how many of a hundred scopes, and the bounds of which one is then drawn. Bounds that do
-/// not go with those before them are left out.
+/// Further bounds for the scopes of random walks. Each row has the percentage of scopes that get it, and the
+/// alternatives from which one is drawn. Bounds that conflict with earlier ones are skipped.
 #[rustfmt::skip]
 pub(super) const VARIATIONS: &[(usize, &[&str])] = &[
     (50, &["network=Unordered"]),
@@ -76,7 +78,7 @@ pub(super) const VARIATIONS: &[(usize, &[&str])] = &[
     (40, &["handovers=1"]),
 ];
 
-/// The same for limits. Half of the large scopes keep those of a server.
+/// Like [`VARIATIONS`], for the protocol's limits. Half of the large scopes keep the limits of a server.
 #[rustfmt::skip]
 pub(super) const OTHER_LIMITS: &[(usize, &[&str])] = &[
     (85, &["pre_vote=false"]),
@@ -101,7 +103,7 @@ pub struct Features(pub(super) u32);
 const _: () = assert!(FEATURES.len() < 32, "sets of features are a `u32`");
 
 impl Features {
-    /// Those at these places.
+    /// The features with these indexes in [`FEATURES`].
     pub fn of(places: impl IntoIterator<Item = usize>) -> Features {
         Features(places.into_iter().fold(0, |bits, place| bits | 1 << place))
     }
@@ -112,7 +114,7 @@ impl Features {
         all.map(Features).collect()
     }
 
-    /// Their names.
+    /// The names of the features.
     pub fn names(self) -> Vec<&'static str> {
         self.each().map(|feature| feature.name).collect()
     }
@@ -122,7 +124,7 @@ impl Features {
         all.filter_map(move |(place, feature)| (self.0 >> place & 1 == 1).then_some(feature))
     }
 
-    /// The upheavals among these.
+    /// Those of the features that change which replicas have the data, or which of them decide.
     pub(super) fn upheavals(self) -> Features {
         let all = Features::of((0..FEATURES.len()).filter(|place| FEATURES[*place].is_upheaval));
         Features(self.0 & all.0)
@@ -132,7 +134,7 @@ impl Features {
         self.0 & other.0 == other.0
     }
 
-    /// These, and what occurs in `step`.
+    /// These features, plus those that occur in `step`.
     pub(super) fn after(self, step: &Step<'_>) -> Features {
         let has = |place: &usize| self.0 >> place & 1 == 1 || (FEATURES[*place].occurs)(step);
         Features::of((0..FEATURES.len()).filter(has))
@@ -157,26 +159,28 @@ fn is_reelected(step: &Step<'_>) -> bool {
     })
 }
 
-/// A leader commits a group of other replicas.
+/// Whether a leader commits a group with different replicas in `step`.
 fn has_moved(step: &Step<'_>) -> bool {
     step.replica().is_some_and(|(before, after)| {
-        let (before, after) = (before.node(), after.node());
+        let before = before.node();
+        let after = after.node();
         before.serving()
             && after.serving()
             && before.committed_members().replicas != after.committed_members().replicas
     })
 }
 
-/// The target of a transfer campaigns.
+/// Whether the target of a leadership transfer campaigns in `step`.
 fn hands_over(step: &Step<'_>) -> bool {
     matches!(step.delivered(), Some((_, _, Message::TimeoutNow { epoch }))
         if step.replica().is_some_and(|(before, after)| before.node().epoch().max(*epoch) < after.node().epoch()))
 }
 
-/// A replica removes a key whose time has come.
+/// Whether a replica removes an expired key in `step`.
 fn expires(step: &Step<'_>) -> bool {
     step.replica().is_some_and(|(before, after)| {
-        let (before, after) = (before.node().store(), after.node().store());
+        let before = before.node().store();
+        let after = after.node().store();
         after.data().len() < before.data().len() && !before.deadlines().due(after.clock_ms(), 1).is_empty()
     })
 }

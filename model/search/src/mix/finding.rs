@@ -1,4 +1,4 @@
-//! A violation, in as few steps and within as small bounds as can be found.
+//! A violation that `mix` has found, and how it is shrunk to few steps and small bounds.
 
 use crate::own::{Condition, Own};
 use crate::recoverability;
@@ -10,16 +10,17 @@ use katakv_model_trace::{Claimed, Question, Trace};
 use serde_json::Value;
 use std::sync::Arc;
 
-/// Something that does not hold.
+/// A violated property, with its counterexample.
 pub struct Finding {
     /// The name of the property.
     pub property: &'static str,
-    /// A path to where it does not hold.
+    /// A path to a state that violates the property.
     pub trace: Trace,
 }
 
 impl Finding {
-    /// Shrinks steps and bounds in turn, since each makes room for the other.
+    /// Shrinks the trace's steps and its scope's bounds in turn, because shrinking one may let the other
+    /// shrink.
     pub(super) fn shrink(&mut self) {
         if let Some(property) = properties::ALL.iter().find(|known| known.name == self.property) {
             self.shrink_while(|cluster, steps| {
@@ -39,7 +40,7 @@ impl Finding {
         }
     }
 
-    /// The same for a violation of a user's own `property`.
+    /// Shrinks the steps and bounds of a trace that violates the user's own `property`.
     pub fn shrink_own(&mut self, property: &Arc<dyn Condition>) {
         let own = Own {
             always: vec![Arc::clone(property)],
@@ -63,7 +64,8 @@ impl Finding {
         Claimed::new(self.trace.clone(), Question::Always(self.property.to_owned()))
     }
 
-    /// `violates` returns those of the steps that lead to the violation.
+    /// Shrinks steps and bounds until neither changes. `violates` returns the steps up to the violation, or
+    /// `None` if there is no violation.
     fn shrink_while(&mut self, violates: impl Fn(&Cluster, &[Action]) -> Option<Vec<Action>>) {
         loop {
             let before = self.trace.clone();
@@ -89,7 +91,7 @@ impl Finding {
     }
 }
 
-/// Values that are nearer to `base`, the nearest first.
+/// Candidates to replace `value` that are nearer to `base`, the nearest first.
 fn smaller(value: &Value, base: &Value) -> Vec<Value> {
     let mut values = vec![base.clone()];
     match (value, value.as_u64()) {

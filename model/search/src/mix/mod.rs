@@ -1,9 +1,10 @@
-//! Features together, in scopes that nobody has written. Every two are exhausted in a small scope, and every three are walked in
-//! large ones. A combination counts only where its features have occurred in one path.
+//! Searches combinations of features, in generated scopes. Each pair of features is searched exhaustively in
+//! a small scope, and each triple by random walks in large scopes. A combination counts as covered only if
+//! all its features have occurred on one path.
 //!
 //! | file | what it does |
 //! |---|---|
-//! | `features` | what is mixed |
+//! | `features` | the features and bounds that are combined |
 //! | `draw`, `rng` | makes the scopes |
 //! | `walks`, `schedule` | where each walk begins; which steps it takes |
 //! | `archive`, `bias` | the parts of those two that know no protocol, also for `test --promises` |
@@ -41,12 +42,13 @@ use std::ops::ControlFlow;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-/// How many steps are taken in one scope. Many scopes find shallow faults sooner, and deep ones need many steps in one. So every
-/// second scope gets twice as many, every fourth four times as many, and so on, for so many doublings.
+/// The base number of steps in one scope. Many scopes find shallow bugs sooner, but deep bugs need many steps
+/// in one scope. So every second scope gets twice as many, every fourth four times as many, and so on, up to
+/// `DOUBLINGS` doublings.
 const STEPS: usize = 300;
 const DOUBLINGS: u32 = 7;
 
-/// The results of so many scopes are collected at a time, and so many paths are kept as samples.
+/// How many scopes are walked before their results are collected, and how many paths are kept as samples.
 const BATCH: usize = 64;
 
 /// The property of a finding at which one of [`Plan::own`] is false, or cannot be evaluated.
@@ -55,15 +57,15 @@ pub const OWN: &str = "your own property";
 /// What to search.
 #[derive(Clone, Copy)]
 pub struct Plan {
-    /// Decides the walked scopes and all steps in them, with any number of threads.
+    /// The seed that decides the walked scopes and all steps in them, whatever the number of threads.
     pub seed: u64,
-    /// When to stop. If there are walks, the pairs get half of it at most.
+    /// The time limit. If there are walks, the pairs get at most half of it.
     pub time: Duration,
     /// How many scopes are walked at most.
     pub scopes: usize,
     /// After how many states the search of a pair gives up.
     pub states_max: usize,
-    /// Its share of the pairs. Each share has walks of its own.
+    /// The share of the pairs that this search covers. Each share also has its own walks.
     pub shard: Shard,
     /// Threads to search with.
     pub threads: usize,
@@ -75,20 +77,20 @@ pub struct Plan {
 
 /// The search of two features in their small scope.
 pub struct Pair {
-    /// The two.
+    /// The two features.
     pub features: Features,
-    /// The name of the scope, which `check` knows.
+    /// The name of the scope, which `check` also accepts.
     pub scope: &'static str,
     /// Unique states.
     pub unique: usize,
-    /// It also fails if no path has both.
+    /// The verdict of the search. It is also `Fails` if no path has both features.
     pub verdict: Verdict,
 }
 
 /// What the search has seen.
 #[derive(Default)]
 pub struct Mixed {
-    /// Each pair of the share.
+    /// The result for each pair in this shard.
     pub pairs: Vec<Pair>,
     /// How many scopes were walked.
     pub scopes: usize,
@@ -96,16 +98,17 @@ pub struct Mixed {
     pub steps: usize,
     /// How many of the walked scopes had a step that the proof does not cover.
     pub unrefined: usize,
-    /// One for each property that is violated.
+    /// One finding for each violated property.
     pub findings: Vec<Finding>,
-    /// A path with many features through each of the first scopes.
+    /// For each of the first scopes, a path on which many features occur.
     pub samples: Vec<Trace>,
     together: BTreeSet<Features>,
     witnessed: u128,
 }
 
 impl Mixed {
-    /// Walks never see every state.
+    /// The worst verdict of all searches. Random walks give at best `NotExhausted`, because they never see
+    /// every state.
     pub fn verdict(&self) -> Verdict {
         let of_walks = match (self.findings.is_empty(), self.scopes) {
             (false, _) => Verdict::Fails,
@@ -118,7 +121,7 @@ impl Mixed {
             .fold(of_walks, Ord::max)
     }
 
-    /// Every three features that no walk had in one path.
+    /// The triples of features that have not occurred together on any walk's path.
     pub fn missing_triples(&self) -> Vec<Features> {
         let mut triples = Features::combinations(3);
         triples.retain(|triple| !self.together.iter().any(|path| path.includes(*triple)));
@@ -147,14 +150,16 @@ impl Mixed {
 }
 
 impl Plan {
-    /// Searches the pairs, and then walks. It ends early after Ctrl-C, and soon after a finding. `progress` gets a line of text.
+    /// Searches the pairs, and then takes the random walks. Ends early after Ctrl-C, and soon after a
+    /// finding. `progress` gets a line of text.
     ///
     /// # Errors
-    /// If its share has nothing to search.
+    /// If the plan's shard has nothing to search.
     pub fn run(&self, progress: &mut (dyn FnMut(String) + Send)) -> anyhow::Result<Mixed> {
         let progress = Mutex::new(progress);
         let progress = |line| progress.lock().expect("showing progress does not panic")(line);
-        let (started, mut mixed) = (Instant::now(), Mixed::default());
+        let started = Instant::now();
+        let mut mixed = Mixed::default();
         let (pairs, time) = match (self.shard.of(Features::combinations(2)), self.scopes) {
             (pairs, 0) => (pairs?, self.time),
             (pairs, _) => (pairs.unwrap_or_default(), self.time / 2),
@@ -199,7 +204,8 @@ impl Plan {
     }
 
     fn exhaust(&self, features: Features, time: Duration) -> Mixed {
-        let (mut scope, mut mixed) = (draw::small(features), Mixed::default());
+        let mut scope = draw::small(features);
+        let mut mixed = Mixed::default();
         let mut pair = Pair {
             features,
             scope: scope.name,
@@ -226,10 +232,11 @@ impl Plan {
         mixed
     }
 
-    /// Draws the scope with this number, and walks through it. The triples take turns.
+    /// Draws the scope with this number, and walks through it. Successive numbers cycle through the triples.
     fn walk(&self, number: usize, has_time: &dyn Fn() -> bool) -> Mixed {
         let mut triples = Features::combinations(3);
-        let (number, count) = (self.shard.first_walk(number as u64), triples.len() as u64);
+        let number = self.shard.first_walk(number as u64);
+        let count = triples.len() as u64;
         triples.sort_by_cached_key(|triple| Rng::new([self.seed, number / count, triple.0.into()]).word());
         let mut rng = Rng::new([self.seed, number]);
         let scope = draw::walked(triples[(number % count) as usize], &mut rng);
@@ -248,9 +255,10 @@ impl Plan {
         }
     }
 
-    /// If no property is violated after the `steps`, they lead to a stuck state.
+    /// The finding at the end of `steps`. If no property is violated there, the state is a stuck one.
     fn finding(&self, scope: &Scope, steps: Vec<Action>) -> Finding {
-        let (cluster, trace) = (self.cluster(*scope), self.trace(scope, steps));
+        let cluster = self.cluster(*scope);
+        let trace = self.trace(scope, steps);
         let states = trace
             .replay(&cluster)
             .expect("the search has just taken these steps");
@@ -266,7 +274,7 @@ impl Plan {
     }
 }
 
-/// What is left of `time`. Nothing after Ctrl-C.
+/// How much of `time` is left. Zero after Ctrl-C.
 fn left(time: Duration, started: Instant) -> Duration {
     match interrupt::requested() {
         true => Duration::ZERO,
@@ -274,7 +282,8 @@ fn left(time: Duration, started: Instant) -> Duration {
     }
 }
 
-/// Whether some path has all of `features`. Of the paths to a state, one with most of them is continued.
+/// Whether all of `features` occur on some path. Of the paths to a state, the search continues one with the
+/// most features.
 fn occur_together(cluster: &Cluster, features: Features) -> bool {
     let mut on_the_way = Vec::new();
     let reached = shortest::breadth_first(cluster, |met| {

@@ -11,28 +11,28 @@ impl Rng {
         Rng(mix(seed))
     }
 
-    /// Any number.
+    /// A random 64-bit number.
     pub fn word(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(1);
         mix([self.0])
     }
 
-    /// From 0 to below 1.
+    /// A random number in `0.0..1.0`.
     pub fn share(&mut self) -> f64 {
         (self.word() >> 11) as f64 / (1u64 << 53) as f64
     }
 
-    /// From 0 to below `bound`.
+    /// A random number in `0..bound`.
     pub fn below(&mut self, bound: usize) -> usize {
         (self.word() % bound as u64) as usize
     }
 
-    /// One element of `all`.
+    /// A random element of `all`.
     pub fn one_of<T: Copy>(&mut self, all: &[T]) -> T {
         all[self.below(all.len())]
     }
 
-    /// A place in `weights`, each as likely as its weight says.
+    /// A random index of `weights`, with a probability in proportion to its weight.
     pub fn weighted(&mut self, weights: &[f64]) -> usize {
         let mut left = self.share() * weights.iter().sum::<f64>();
         let place = weights.iter().position(|weight| {

@@ -1,8 +1,9 @@
 //! Chooses the steps of one walk.
 //!
-//! A uniform choice spends all faults at the start, before the cluster has anything to lose, and no message is ever very late. Here
-//! each kind of fault, request and timer has a weight of its own, mostly far below that of a delivery. Nodes, links, disks and
-//! kinds of messages are *held* for a while. Most walks begin with a fault, a request or a timer, and then show what comes of it.
+//! A uniform choice would spend all faults at the start, before the cluster has anything to lose, and no
+//! message would ever be very late. So each kind of fault, request and timer gets its own weight, mostly far
+//! below that of a delivery. Nodes, links, disks and kinds of messages are *held* back for a while. Most
+//! walks begin with a fault, a request or a timer, and then play out its consequences.
 
 use super::bias::{Bias, HELD};
 use super::rng::Rng;
@@ -10,32 +11,35 @@ use crate::outline::{kind, kind_of_message};
 use katakv_core::{Message, NodeId, Timer};
 use katakv_model_actors::{Action, Cluster, MemNode, Msg, Replica, State, Transition};
 
-/// What kind of walk it is.
+/// How a walk schedules its faults.
 #[derive(Clone, Copy, PartialEq)]
-enum Weather {
-    Changeable,
-    /// It begins with up to four crashes and lost disks in a row.
-    Storm,
-    /// After its first step, faults and elections come only when all is quiet. While a leader serves, nobody hears of a later
-    /// epoch. So a leader that is being replaced goes on for long.
-    Calm,
+enum WalkKind {
+    Ordinary,
+    /// The walk begins with up to four crashes and lost disks in a row.
+    FaultBurst,
+    /// After the first step, faults and elections come only when nothing else is left to do. While a leader
+    /// of an earlier epoch serves, messages of a later epoch are held back. So a leader that is being
+    /// replaced goes on for long.
+    Quiet,
 }
 
-/// The weights and held things of one walk.
+/// Chooses the steps of one walk, by their weights and by what is held back.
 pub struct Schedule {
-    weather: Weather,
+    walk_kind: WalkKind,
     rng: Rng,
     bias: Bias,
     /// The nodes on one side of a network partition, as bits by id.
     side: u64,
-    /// The kind and the receiver of a message that was in flight at the start. Such ones are held for the whole walk.
+    /// The kind and the receiver of a message that was in flight at the start. Messages of that kind to that
+    /// receiver are held back for the whole walk.
     late: Option<(u64, NodeId)>,
-    /// So many of the first steps are faults, requests or timers.
-    kicks: u64,
+    /// How many of the walk's first steps must be faults, requests or timers.
+    opening_steps: u64,
 }
 
 impl Schedule {
-    /// Most walks hold back the delivery of a message that has `outlived` its receiver.
+    /// Draws the schedule of a walk from `state`. `outlived` is the delivery of a message that was sent
+    /// before its receiver's rebuild. Most walks hold that delivery back.
     pub fn new(mut rng: Rng, state: &State, outlived: Option<&Action>) -> Schedule {
         let nodes = Vec::from_iter(state.all().map(|replica| replica.node()));
         let leaders = nodes.iter().filter(|node| node.leader() == Some(node.id()));
@@ -49,28 +53,29 @@ impl Schedule {
             .filter(|_| rng.below(4) > 0)
             .map(|late| (kind(late), late.node()));
         Schedule {
-            weather: Weather::Changeable,
+            walk_kind: WalkKind::Ordinary,
             side: rng.one_of(&sides),
             late: outlived.or(late.map(|envelope| (kind_of_message(&envelope.msg), envelope.to))),
-            kicks: rng.one_of(&[0, 1, 1, 2]),
+            opening_steps: rng.one_of(&[0, 1, 1, 2]),
             bias: Bias::new(&mut rng),
             rng,
         }
     }
 
-    /// The same, or a storm, or a calm. In a calm a late message has the time to do harm.
-    pub(super) fn in_any_weather(rng: &mut Rng, state: &State, outlived: Option<&Action>) -> Schedule {
+    /// Like [`Schedule::new`], but the walk may also begin with a burst of faults, or be quiet. A quiet walk
+    /// gives a late message the time to do harm.
+    pub(super) fn of_any_kind(rng: &mut Rng, state: &State, outlived: Option<&Action>) -> Schedule {
         let mut schedule = Schedule::new(Rng::new([rng.word()]), state, outlived);
         if rng.below(outlived.map_or(6, |_| 2)) == 0 {
-            (schedule.weather, schedule.kicks) = (Weather::Calm, schedule.kicks.min(1));
+            (schedule.walk_kind, schedule.opening_steps) = (WalkKind::Quiet, schedule.opening_steps.min(1));
             (schedule.side, schedule.bias.held) = (0, 0.0);
         } else if rng.below(4) == 0 {
-            (schedule.weather, schedule.kicks) = (Weather::Storm, rng.one_of(&[1, 2, 3, 4]));
+            (schedule.walk_kind, schedule.opening_steps) = (WalkKind::FaultBurst, rng.one_of(&[1, 2, 3, 4]));
         }
         schedule
     }
 
-    /// A step that changes `state`, if there is one.
+    /// Takes a random step that changes `state`. `None` if there is no such step.
     pub fn step(&mut self, cluster: &Cluster, state: &State) -> Option<(Action, Transition)> {
         self.bias.steps += 1;
         let mut actions = Vec::new();
@@ -89,7 +94,8 @@ impl Schedule {
     }
 
     fn weight(&self, state: &State, action: &Action) -> f64 {
-        let (kind, node) = (kind(action), action.node());
+        let kind = kind(action);
+        let node = action.node();
         let id = |node: NodeId| u64::from(node.0);
         let unless_held = |things: &[[u64; 2]]| self.bias.unless_held(things);
         let halved = |of, times| self.bias.halved(kind, of, times);
@@ -101,7 +107,8 @@ impl Schedule {
                 .envelopes()
                 .any(|late| late.to == node && decisive(&late.msg, state.replica(node)) != 0)
         };
-        let (is_kick, is_calm) = (self.bias.steps <= self.kicks, self.weather == Weather::Calm);
+        let is_opening = self.bias.steps <= self.opening_steps;
+        let is_quiet = self.walk_kind == WalkKind::Quiet;
         let replica = state.find(node).map(|replica| replica.node());
         let is_news = |message: &Message| {
             let is_behind = |node: &MemNode| node.epoch() < message.epoch();
@@ -109,16 +116,16 @@ impl Schedule {
             replica.is_some_and(is_behind) && nodes.any(|node| node.serving() && is_behind(node))
         };
         match action {
-            _ if is_kick && self.weather == Weather::Storm => match action {
+            _ if is_opening && self.walk_kind == WalkKind::FaultBurst => match action {
                 Action::Crash { .. } | Action::Lose { .. } => 1.0,
                 Action::Deliver { .. } | Action::Sync { .. } => 1e-3,
                 _ => HELD,
             },
-            // Every second walk aims its lost disks.
+            // Every second walk prefers to lose the disk of a node to which a decisive message is in flight.
             Action::Lose { .. } if self.bias.seed.is_multiple_of(2) && awaits_decision() => 4.0,
-            Action::Deliver { .. } | Action::Sync { .. } if is_kick => HELD,
-            Action::Timeout { .. } if is_kick => 1.0,
-            _ if is_kick => halved(u64::MAX, 4),
+            Action::Deliver { .. } | Action::Sync { .. } if is_opening => HELD,
+            Action::Timeout { .. } if is_opening => 1.0,
+            _ if is_opening => halved(u64::MAX, 4),
             Action::Deliver {
                 from,
                 msg: Msg::Peer(_),
@@ -127,13 +134,14 @@ impl Schedule {
             Action::Deliver {
                 msg: Msg::Peer(message),
                 ..
-            } if is_calm && is_news(message) => HELD,
+            } if is_quiet && is_news(message) => HELD,
             Action::Deliver { from, .. } => {
-                let (from, to) = (id(*from), id(node));
+                let from = id(*from);
+                let to = id(node);
                 unless_held(&[[from, from], [to, to], [from, to], [kind, to]])
             }
             Action::Sync { .. } => unless_held(&[[kind, id(node)]]) * halved(id(node), 6),
-            _ if is_calm => match action {
+            _ if is_quiet => match action {
                 Action::Timeout { timer, .. } if *timer == Timer::Heartbeat => 1e-3,
                 Action::Timeout { .. } | Action::Crash { .. } | Action::Lose { .. } => 1e-6,
                 _ if replica.is_some_and(|own| !own.serving()) => 0.02,
@@ -146,7 +154,8 @@ impl Schedule {
     }
 }
 
-/// A bit for each kind of message that decides something at `receiver`, however late it comes. 0 for the others.
+/// A bit for the kind of `msg`, if the message is *decisive*: it can decide something at `receiver`, however
+/// late it arrives. Returns 0 for other messages.
 pub(super) fn decisive(msg: &Msg, receiver: &Replica) -> u8 {
     match msg {
         Msg::Peer(Message::Vote { epoch } | Message::VoteFor { epoch, .. }) => {

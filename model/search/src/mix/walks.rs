@@ -1,4 +1,5 @@
-//! Walks through one scope, and the situations by which its [archive](super::archive) tells what is new.
+//! Random walks through one scope, and the *situations*: digests of states, by which the
+//! [archive](super::archive) recognises what is new.
 
 use super::archive::{Archive, PathEnd};
 use super::features::Features;
@@ -14,24 +15,25 @@ use std::collections::BTreeSet;
 use std::iter;
 use std::mem::discriminant;
 
-/// The longest path.
+/// The most steps of a path.
 const DEPTH_MAX: usize = 1_000;
-/// How many times as often a walk begins where a message has outlived its receiver.
+/// The archive's weight for a path that ends while a message from before its receiver's rebuild is in flight.
 const OUTLIVED_WEIGHT: usize = 16;
-/// One walk in so many begins where most features have occurred.
+/// One in this many walks starts from the path with the most features.
 const RICHEST_EVERY: usize = 6;
-/// At the end of one walk in so many the replicas must recover. That takes longer than the walk.
+/// One in this many walks ends with a check that the replicas can recover. That check takes longer than the
+/// walk.
 const RECOVERY_EVERY: usize = 16;
 
 /// What the walks through one scope have seen.
 #[derive(Default)]
 pub(super) struct Walked {
     pub(super) steps: usize,
-    /// The features that have occurred in one path, for each path.
+    /// For each path, the features that have occurred on it.
     pub(super) together: BTreeSet<Features>,
     /// The path to a violation, or else the longest of those with the most features.
     pub(super) path: Vec<Action>,
-    /// Whether a property is violated at its end, or the replicas are stuck there.
+    /// Whether `path` ends in a violation or in a stuck state.
     pub(super) fails: bool,
 }
 
@@ -39,16 +41,16 @@ pub(super) struct Walked {
 #[derive(Clone)]
 struct End {
     state: State,
-    /// Its last step, among all that were taken.
+    /// The index of the path's last step, in the list of all steps that were taken.
     step: Option<usize>,
     depth: usize,
     features: Features,
-    /// The delivery of a message that decides something, and was sent before its receiver's last rebuild.
+    /// The delivery of a decisive message that was sent before its receiver's last rebuild.
     outlived: Option<Action>,
 }
 
 impl PathEnd for End {
-    /// How much it has spent of the scarce budgets, and then its length.
+    /// How much of the scarce budgets the path has spent, and then its length.
     fn cost(&self) -> (usize, usize) {
         let history = &self.state.history;
         let epoch = self.state.all().map(|replica| replica.node().epoch().0).max();
@@ -66,7 +68,8 @@ impl PathEnd for End {
     }
 }
 
-/// Walks until a property is violated, the replicas are stuck, or `goes_on` is false of the number of steps.
+/// Takes random walks until a property is violated, the replicas are stuck, or `goes_on` returns false.
+/// `goes_on` gets the number of steps so far.
 pub(super) fn walk(cluster: &Cluster, rng: &mut Rng, goes_on: &dyn Fn(usize) -> bool) -> Walked {
     let start = End {
         state: cluster.outset(),
@@ -79,11 +82,12 @@ pub(super) fn walk(cluster: &Cluster, rng: &mut Rng, goes_on: &dyn Fn(usize) -> 
         fails: properties::observe(cluster, &start.state) != 0,
         ..Walked::default()
     };
-    // Each step with the one before it.
+    // Every step that was taken, with the index of the step before it.
     let mut taken: Vec<(Option<usize>, Action)> = Vec::new();
     let mut archive = Archive::<End>::default();
-    let (mut best, mut walks) = (start.clone(), 0);
-    // A walk that can take no step counts as one, so that this ends.
+    let mut best = start.clone();
+    let mut walks = 0;
+    // A walk without any step counts as one step, so that the loop ends.
     while !walked.fails && goes_on(taken.len().max(walks)) {
         walks += 1;
         let from = match walks % RICHEST_EVERY {
@@ -91,7 +95,7 @@ pub(super) fn walk(cluster: &Cluster, rng: &mut Rng, goes_on: &dyn Fn(usize) -> 
             _ => archive.draw(rng),
         };
         let mut end = from.unwrap_or(&start).clone();
-        let mut schedule = Schedule::in_any_weather(rng, &end.state, end.outlived.as_ref());
+        let mut schedule = Schedule::of_any_kind(rng, &end.state, end.outlived.as_ref());
         let depth_max = DEPTH_MAX.min(end.depth + rng.one_of(&[8, 8, 16, 16, 16, 32, 32, 64, 128]));
         while !walked.fails
             && end.depth < depth_max
@@ -103,7 +107,8 @@ pub(super) fn walk(cluster: &Cluster, rng: &mut Rng, goes_on: &dyn Fn(usize) -> 
                 transition: &transition,
             };
             witnesses::observe_step(cluster, &step);
-            let (features, node) = (end.features.after(&step), action.node());
+            let features = end.features.after(&step);
+            let node = action.node();
             let outlived = end
                 .outlived
                 .take()
@@ -153,9 +158,11 @@ pub(super) fn walk(cluster: &Cluster, rng: &mut Rng, goes_on: &dyn Fn(usize) -> 
     walked
 }
 
-/// A digest of how a replica stands among the others, without names and numbers.
+/// A digest of the replica's role and of how it compares with the others. It ignores names, and the values of
+/// epochs and indexes.
 fn situation(state: &State, replica: &Replica) -> u64 {
-    let (node, last) = (replica.node(), replica.node().log().last());
+    let node = replica.node();
+    let last = replica.node().log().last();
     let others = || state.all().map(|other| other.node());
     let own = (
         (discriminant(node.role()), node.serving(), node.checks_rollback()),
@@ -166,7 +173,7 @@ fn situation(state: &State, replica: &Replica) -> u64 {
             node.log().compacted().index.0 > 0,
             node.applied().index < node.commit(),
         ),
-        // It has acknowledged a write, and does not know that this is committed.
+        // Whether the replica has acknowledged a write that it does not know to be committed.
         (state.history.acks.iter()).any(|ack| ack.node == node.id() && ack.at.index > node.commit()),
     );
     let among_others = (
@@ -189,7 +196,8 @@ fn situation(state: &State, replica: &Replica) -> u64 {
     digest(&(own, among_others, coming))
 }
 
-/// A digest of what all replicas are, without their names. So faults at several of them add up.
+/// A digest of the roles of all replicas, without their names. It makes a state with faults at several
+/// replicas count as new.
 fn shape(state: &State) -> u64 {
     let nodes = || state.all().map(|replica| replica.node());
     let latest = nodes().map(|node| node.epoch()).max();
@@ -203,7 +211,7 @@ fn shape(state: &State) -> u64 {
     each.fold(0, u64::wrapping_add)
 }
 
-/// The delivery of a decisive message, if its receiver begins a rebuild in `step`.
+/// If a replica begins a rebuild in `step`: the delivery of a decisive message that is in flight to it.
 fn outlived(step: &Step<'_>) -> Option<Action> {
     let is_voter = |replica: &Replica| replica.node().membership().is_voter();
     let (before, _) = step
@@ -211,6 +219,8 @@ fn outlived(step: &Step<'_>) -> Option<Action> {
         .filter(|(before, after)| is_voter(before) && !is_voter(after))?;
     let mut in_flight = step.transition.state.network().envelopes();
     let late = in_flight.find(|late| late.to == before.node().id() && decisive(&late.msg, before) != 0)?;
-    let (from, to, msg) = (late.from, late.to, late.msg.clone());
+    let from = late.from;
+    let to = late.to;
+    let msg = late.msg.clone();
     Some(Action::Deliver { from, to, msg })
 }

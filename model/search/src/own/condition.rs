@@ -1,4 +1,4 @@
-//! Something that is true or false at a moment of a run. `katakv-model` makes conditions from expressions.
+//! Conditions: predicates on one moment of a run. `katakv-model` builds them from expressions.
 
 use katakv_core::NodeId;
 use katakv_model_actors::cluster::step::Arrival;
@@ -7,29 +7,29 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long one evaluation may take where the search has no limit, and how long a shorter path is looked for.
+/// The time limit for one evaluation if the search has no limit, and for the search for a shorter path.
 pub(crate) const EVALUATION_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What a condition sees.
+/// A point of a run, with all that a condition can read.
 pub struct Moment<'a> {
     /// The scope and the rules.
     pub cluster: &'a Cluster,
     /// The state.
     pub state: &'a State,
-    /// The step that has led there.
+    /// The step that has led to `state`.
     pub last: Option<&'a Action>,
-    /// The state before that step. The first state is its own.
+    /// The state before that step. In the first state, this equals `state`.
     pub before: &'a State,
-    /// The node that stays away for good, in a search for liveness.
+    /// The node that stays down for good, in a search for liveness.
     pub away: Option<NodeId>,
-    /// Whether the faults have ended since the last step. Then no node was away in `before`.
+    /// Whether the faults have ended since the last step. If so, no node was down yet in `before`.
     pub is_end_of_faults: bool,
-    /// How long the evaluation may take. With `None` it must finish, so Ctrl-C does not end it either.
+    /// The time limit of the evaluation. With `None`, the evaluation always finishes, even after Ctrl-C.
     pub time: Option<Duration>,
 }
 
 impl<'a> Moment<'a> {
-    /// A moment at which no node stays away.
+    /// A moment at which no node stays down.
     pub fn new(cluster: &'a Cluster, state: &'a State, arrival: Arrival<'a>) -> Moment<'a> {
         let (before, last) = arrival.unzip();
         Moment {
@@ -59,9 +59,9 @@ impl<'a> Moment<'a> {
 
 /// Why a condition is neither true nor false.
 pub enum Trouble {
-    /// Its time is over, or Ctrl-C was pressed.
+    /// The evaluation has run out of time, or Ctrl-C was pressed.
     Time,
-    /// It cannot be evaluated, for this reason.
+    /// The condition cannot be evaluated, for this reason.
     Error(String),
 }
 
@@ -74,30 +74,31 @@ impl fmt::Display for Trouble {
     }
 }
 
-/// Something that is true or false at a moment of a run.
+/// A predicate on one moment of a run.
 pub trait Condition: Send + Sync {
-    /// As the user has written it.
+    /// The condition as the user has written it.
     fn text(&self) -> &str;
 
-    /// Evaluates it.
+    /// Evaluates the condition at `moment`.
     fn is_true(&self, moment: &Moment<'_>) -> Result<bool, Trouble>;
 
-    /// The parts that make it as true or as false as it is, with their values. Only for a moment at which it can be evaluated.
+    /// Explains the condition's value at `moment`, by the parts that decide it and their values. Call this
+    /// only for a moment at which the condition can be evaluated.
     fn why(&self, _moment: &Moment<'_>) -> Option<String> {
         None
     }
 
-    /// A digest of what it can see of the last step.
+    /// A digest of what the condition reads of the last step.
     fn sees_of(&self, _last: Option<&Action>) -> u64 {
         0
     }
 
-    /// Whether it can see the state before the last step.
+    /// Whether the condition reads the state before the last step.
     fn sees_before(&self) -> bool {
         false
     }
 
-    /// Switches off the reductions that would hide something from it.
+    /// Turns off the scope's reductions that could change the condition's value.
     fn fit(&self, _scope: &mut Scope) {}
 
     /// As [`Condition::fit`], for a condition that is used as an invariant or a constraint. Only steps that
@@ -107,23 +108,23 @@ pub trait Condition: Send + Sync {
         self.fit(scope);
     }
 
-    /// A part of it that no evaluation has needed so far.
+    /// A part of the condition that no evaluation has needed so far, if any.
     fn never_applied(&self) -> Option<&str> {
         None
     }
 }
 
-/// Something whose value at a moment is shown, as text.
+/// A function that evaluates an expression at a moment, and returns its value as text.
 pub type Shown = Arc<dyn Fn(&Moment<'_>) -> Result<String, Trouble> + Send + Sync>;
 
-/// Reads what users write. An error says what is wrong with the text.
+/// Parses the expressions that users write. An error says what is wrong with the text.
 pub trait Language {
-    /// If `text` is words and no expression, the error suggests one of `names`.
+    /// Parses a condition. If `text` is plain words and not an expression, the error suggests one of `names`.
     fn condition(&self, text: &str, names: &[&str]) -> Result<Arc<dyn Condition>, String>;
 
     /// The condition that is true where `text` is false. Errors quote `text` as it was typed.
     fn negation(&self, text: &str, names: &[&str]) -> Result<Arc<dyn Condition>, String>;
 
-    /// An expression of any type.
+    /// Parses an expression of any type.
     fn value(&self, text: &str) -> Result<Shown, String>;
 }

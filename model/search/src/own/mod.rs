@@ -1,8 +1,9 @@
 //! A user's own properties and constraints. They watch a [`Cluster`], so every search of that cluster has
 //! them.
 //!
-//! A step that makes a constraint false is not taken. A state is flagged where a property is false or cannot be evaluated, and
-//! a search ends there as at any violation. [`Own::violated`] then says what it was.
+//! A step that makes a constraint false is not taken. A state is flagged if a property is false in it or
+//! cannot be evaluated. A search ends at a flagged state, as at any violation. [`Own::violated`] then reports
+//! the cause.
 
 mod condition;
 pub mod onward;
@@ -31,7 +32,7 @@ pub struct Own {
     pub from: Vec<Action>,
 }
 
-/// Nothing of one's own.
+/// No properties, no constraints, and no steps before the search.
 pub static NONE: Own = Own {
     always: Vec::new(),
     only: Vec::new(),
@@ -40,19 +41,19 @@ pub static NONE: Own = Own {
 
 /// What is known of one property in one scope.
 pub struct Outcome {
-    /// The property.
+    /// The property's name or expression.
     pub property: String,
-    /// The property and the scope.
+    /// A name for the outcome, made of the property and the scope.
     pub name: String,
-    /// It may hold although it was not exercised.
+    /// The verdict. It may be `Holds` although the property was not exercised.
     pub verdict: Verdict,
-    /// Whether each of its conditions has applied somewhere.
+    /// Whether each of the property's conditions has applied in some state.
     pub is_exercised: bool,
     /// The verdict in words.
     pub text: String,
-    /// A counterexample. If the verdict is another, a run that could not be decided.
+    /// A counterexample if the verdict is `Fails`. Otherwise a run that could not be decided, if any.
     pub path: Option<Claimed>,
-    /// That path as text.
+    /// `path` as text.
     pub path_text: String,
     /// Unique states.
     pub unique: usize,
@@ -66,20 +67,21 @@ impl Outcome {
         self.path.as_ref().filter(|_| self.verdict == Verdict::Fails)
     }
 
-    /// The verdict in words, and below them the path.
+    /// The verdict in words, followed by the path.
     pub fn with_path(&self) -> String {
         format!("{}\n{}", self.text, self.path_text).trim_end().to_owned()
     }
 }
 
-/// The first form of [`Outcome::path_text`]. Whoever can evaluate the claim replaces it by one that says why.
+/// The initial value of [`Outcome::path_text`]. A caller that can evaluate the claim replaces it by a text
+/// that explains the violation.
 pub(crate) fn path_text(path: Option<&Claimed>) -> String {
     let text = path.and_then(|path| path.printed(&[], &[]).ok());
     text.unwrap_or_default()
 }
 
 impl Own {
-    /// Only the constraints.
+    /// A copy without the properties in `always`.
     pub fn constraints(&self) -> Own {
         Own {
             always: Vec::new(),
@@ -92,10 +94,11 @@ impl Own {
         self.always.iter().find_map(|property| property.never_applied())
     }
 
-    /// The constraints as the end of a sentence about states.
+    /// Describes the constraints, as words that can end a sentence about states. Empty if there are none.
     pub fn restriction(&self) -> String {
         let texts = Vec::from_iter(self.only.iter().map(|only| format!("`{}`", only.text())));
-        let (steps, only) = (self.from.len(), texts.join(" and "));
+        let steps = self.from.len();
+        let only = texts.join(" and ");
         match (steps, texts.len()) {
             (0, 0) => String::new(),
             (0, _) => format!(", only on paths where {only}"),
@@ -106,7 +109,8 @@ impl Own {
         }
     }
 
-    /// `scope` without the reductions and claims that these conditions would make wrong.
+    /// `scope` without the reductions that these conditions would make unsound, and without the requirements,
+    /// such as witnesses, that they could prevent.
     pub fn fit(&self, mut scope: Scope) -> Scope {
         for condition in self.always.iter().chain(&self.only) {
             condition.fit_as_invariant(&mut scope);
@@ -120,7 +124,8 @@ impl Own {
         scope
     }
 
-    /// Lets every search of `cluster` evaluate the conditions, for so long if there is a `time`.
+    /// Makes every search of `cluster` evaluate the conditions. `time` limits how long all evaluations may go
+    /// on.
     ///
     /// # Errors
     /// Which step of [`Own::from`] is not possible.
@@ -144,7 +149,7 @@ impl Own {
         Ok(cluster)
     }
 
-    /// The first of `always` that is false in `state`.
+    /// The index of the first property in `always` that is false in `state`.
     ///
     /// # Errors
     /// A sentence, if a condition cannot be evaluated there, or a constraint is false.
@@ -173,7 +178,8 @@ impl Own {
         }
     }
 
-    /// The same at the end of a path that a search of `cluster` has taken. The error has the path.
+    /// Like [`Own::violated_in`], at the end of a path that a search of `cluster` has taken. An error
+    /// includes the path.
     pub fn violated(&self, cluster: &Cluster, path: &Trace) -> Result<Option<usize>, String> {
         let states = path.replay(cluster).map_err(|error| error.to_string())?;
         let (end, earlier) = states.split_last().expect("there is the initial state");
@@ -186,7 +192,7 @@ impl Own {
     }
 }
 
-/// An error, and where it happens.
+/// The error `why`, followed by the path to the state in which it occurs.
 pub(crate) fn with_path(why: &str, path: &Trace) -> String {
     let place = if path.steps.is_empty() {
         "in the first state"
@@ -215,7 +221,7 @@ struct Watching {
 }
 
 impl Watcher for Watching {
-    /// The constraints are not about the steps of a prefix.
+    /// The constraints do not apply to the steps of a prefix.
     fn begins(&self, cluster: &Cluster, state: &mut State, arrival: Arrival<'_>) {
         let only = if arrival.is_some() {
             &[]

@@ -49,10 +49,11 @@ pub fn keep_budgets(path: &mut Claimed, scope: &Scope) {
 pub fn scope_after(trace: &Trace, scope: Scope, rules: &'static DynRules) -> Result<Scope, String> {
     let original = trace.cluster().map_err(|error| error.to_string())?;
     let states = trace.replay(&original).map_err(|error| error.to_string())?;
-    let (first, end) = (&states[0], &states[trace.steps.len()]);
+    let first = &states[0];
+    let end = &states[trace.steps.len()];
     let mut raised = Vec::new();
     for ((key, bound, at_first), (.., at_end)) in bounds(&scope, first).into_iter().zip(bounds(&scope, end)) {
-        // The requests of a client actor are in its script.
+        // A client actor's requests are bounded by its script, which `longer_script` extends below.
         let is_scripted = key.starts_with("client.") || key == "writes" && scope.has_writing_client();
         if at_end > at_first && !is_scripted && bound != UNBOUNDED {
             // Raise the bound by what the trace has spent. A scope that starts with, say, an elected leader may
@@ -98,10 +99,12 @@ pub fn scope_after(trace: &Trace, scope: Scope, rules: &'static DynRules) -> Res
     })
 }
 
-/// The bound of the client actor: the requests that it has sent up to `end`, and then its whole script. A
-/// client writes before it reads, so one that has read gets only more reads.
+/// The `client` bound for a search from `end`: the requests that the client actor has sent, and then its
+/// whole script again. A client writes before it reads, so a client that has already read gets only more
+/// reads.
 fn longer_script(scope: &Scope, end: &State) -> Option<String> {
-    let (script, client) = (scope.client?, end.client()?);
+    let script = scope.client?;
+    let client = end.client()?;
     let own = end.history.levels.iter().skip(scope.first_client_write().into());
     let sent = own.take(client.sent_writes());
     let has_asked_leader = end.history.client_history.as_ref().is_some_and(|it| it.reads > 0);
@@ -116,7 +119,7 @@ fn longer_script(scope: &Scope, end: &State) -> Option<String> {
     Some(format!("client={{writes=[{writes}],reads={reads}}}"))
 }
 
-/// Lets every path of `cluster` begin with `steps`. Up to 0.7.0 a duplicating network also repeated a
+/// Makes every path of `cluster` begin with `steps`. Up to 0.7.0, a duplicating network also repeated a
 /// client's write. If `steps` need that, the search keeps that network, and so ends only at a limit or a
 /// result.
 ///
@@ -130,14 +133,14 @@ pub(super) fn begin_with(cluster: &mut Cluster, steps: &[Action]) -> Result<(), 
     Ok(())
 }
 
-/// `steps` as `cluster` takes them. A scope that keeps dead messages has some that the scope of the steps has
-/// dropped.
-/// On an ordered network they are in the way, so they are delivered first.
+/// The steps that `cluster` takes to follow `steps`. The cluster may keep outdated messages that the scope of
+/// `steps` has dropped. On an ordered network those block later messages, so the result delivers them first.
 ///
 /// # Errors
 /// The number of a step that is not possible.
 pub(crate) fn taken(cluster: &Cluster, steps: &[Action]) -> Result<Vec<Action>, usize> {
-    let (mut state, mut taken) = (cluster.initial(), Vec::new());
+    let mut state = cluster.initial();
+    let mut taken = Vec::new();
     for (number, wanted) in (1_usize..).zip(steps) {
         loop {
             let (action, next) = towards(cluster, &state, wanted).ok_or(number)?;
@@ -152,7 +155,8 @@ pub(crate) fn taken(cluster: &Cluster, steps: &[Action]) -> Result<Vec<Action>, 
     Ok(taken)
 }
 
-/// The step `wanted`, or else a delivery on its connection that only takes a message out of its way.
+/// Takes the step `wanted`. If that is not enabled, delivers the message ahead of it on its connection,
+/// provided that this changes no replica and only removes a message.
 fn towards(cluster: &Cluster, state: &State, wanted: &Action) -> Option<(Action, State)> {
     let mut enabled = Vec::new();
     cluster.enabled(state, &mut enabled);

@@ -45,7 +45,7 @@ pub struct Client {
     /// The entries whose acknowledgements have arrived.
     acknowledged: BTreeSet<EntryId>,
     /// Whether a mutant has accepted a write that it had to refuse. The model keeps no record of such a
-    /// write, and would take a read that reflects it for a stale one.
+    /// write, and would mistake a read that reflects it for a stale read.
     has_unrecorded_write: bool,
     /// Which entries the replies so far have reported as committed or as truncated.
     fates: BTreeMap<EntryId, Fate>,
@@ -169,7 +169,8 @@ impl Client {
         }
     }
 
-    /// Takes over what the model has made of a read: the client actor's token, and the verdict.
+    /// After a read that the model checks itself, copies the client actor's token, and reports a stale read
+    /// as harm.
     fn check_model_read(&mut self, cluster: &Cluster, state: &State) {
         let actor = state.client().filter(|it| it.seen > self.token.newest);
         self.token = actor.map_or(self.token, |it| it.token());
@@ -245,9 +246,9 @@ impl Client {
         }
     }
 
-    /// Removes the request that `reply` answers. Retries share an id, and so do all requests that must change
-    /// nothing. An immediate reply is for the latest of them. Otherwise a leader answers its waiting reads in
-    /// order, and likewise its waiting writes, which it never refuses.
+    /// Removes and returns the request that `reply` answers. The id is ambiguous: retries share one, and so
+    /// do all requests that must change nothing. An immediate reply is for the latest such request. Otherwise
+    /// a leader answers its waiting reads in order, and likewise its waiting writes, which it never refuses.
     fn take_answered(
         &mut self,
         node: NodeId,
@@ -356,7 +357,7 @@ impl Client {
     }
 }
 
-/// The request with this id, or its reply, if the network has one.
+/// The request with this id, or its reply, if either is in flight.
 fn in_flight(state: &State, id: RequestId) -> Option<&Msg> {
     let mut messages = state.network().envelopes().map(|envelope| &envelope.msg);
     messages.find(

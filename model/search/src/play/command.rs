@@ -99,7 +99,7 @@ impl Verb {
 /// the deliveries and syncs that are due, and for `wait` the timeouts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Command {
-    /// What happens.
+    /// The action to take.
     pub verb: Verb,
     /// The node that the command acts on. `None` stands for the leader.
     pub node: Option<NodeId>,
@@ -130,7 +130,7 @@ impl Command {
         self.verb.row().2.replace('@', &node)
     }
 
-    /// The text that [`Command::parse_all`] reads.
+    /// Encodes `commands` as the text that [`Command::parse_all`] reads.
     pub fn join(commands: &[Command]) -> String {
         joined(commands, "_")
     }

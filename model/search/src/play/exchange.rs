@@ -22,7 +22,7 @@ pub(super) enum Purpose {
     Check(EntryId),
     /// A read at the leader whose value the client withholds, because it may lack the session's writes.
     Unconfirmed,
-    /// A read whose sender was not told of the writes before it.
+    /// A read from another session, whose sender does not know of the earlier writes.
     OtherSession,
 }
 

@@ -44,7 +44,7 @@ pub fn cluster_for(path: &Trace) -> Result<Arc<Cluster>, String> {
             scope.client = Some(script);
         }
     }
-    // A user's properties and history stay out of a game.
+    // A game does not use a user's own properties and history.
     let mut cluster = Cluster::new(scopes::playable(scope), original.rules);
     cluster.additions.has_own_rules = original.additions.has_own_rules;
     Ok(Arc::new(cluster))
@@ -74,7 +74,7 @@ impl Turn {
         Command { node, ..self.command }.title() + self.paused_at.map_or("", |_| ", and pause")
     }
 
-    /// What the client has learned, a line for each request.
+    /// What the client has learned during the command, one line per request.
     pub fn answers(&self) -> Vec<String> {
         let exchanges = self.exchanges.iter().map(Exchange::to_string);
         exchanges.chain(self.refusal.map(str::to_owned)).collect()
@@ -93,7 +93,7 @@ pub struct Frame {
     pub is_step: bool,
     /// How many commands have begun.
     pub turns: usize,
-    /// The value of `Command::limit` that would pause the last of them at this frame.
+    /// The value of `Command::limit` that would pause the latest command at this frame.
     pub limit: u16,
 }
 
@@ -117,7 +117,7 @@ pub struct Game {
 }
 
 impl Game {
-    /// A game that begins at the end of `path`. `cluster` is from [`cluster_for`].
+    /// A game that begins at the end of `path`. `cluster` must come from [`cluster_for`].
     pub fn new(cluster: Arc<Cluster>, path: &Trace, deadline: &mut Deadline) -> Result<Game, String> {
         let steps = onward::taken(&cluster, &path.steps)
             .map_err(|step| format!("step {step} of this path is not possible in the sandbox"))?;
@@ -195,8 +195,8 @@ impl Game {
         Ok(())
     }
 
-    /// The frame after the step with this number, which may be older than [`Game::frames`]. Plays the game
-    /// again.
+    /// The frame after the step with this number. Replays the game, so the frame may be older than those in
+    /// [`Game::frames`].
     pub fn frame_after(&self, number: usize) -> Option<Frame> {
         let frame = |current: &GameState, turns, limit| Frame {
             current: current.clone(),
@@ -244,7 +244,8 @@ impl Game {
         }
     }
 
-    /// For the first state and each step: what a reader of the model's steps must know about the game.
+    /// Notes for the first state and for each step. They explain what the model's steps alone do not show,
+    /// such as that a killed node stays down.
     pub fn notes(&self) -> Vec<Vec<String>> {
         let note = |node| format!("The model restarts a node at once, but the game keeps {node} down.");
         Vec::from_iter((0..self.states.len()).map(|number| {

@@ -169,7 +169,7 @@ impl GameState {
         let hears_leader = peers
             .iter()
             .any(|peer| leads(peer) && node.leader() == Some(peer.id()));
-        // A vote counts only once it is synced.
+        // A stalled disk cannot vote, because a vote counts only once it is synced.
         let can_vote = |id| self.connects(node.id(), id) && !self.stalled.contains(&id);
         let can_win = can_vote(node.id()) && node.members().quorum(can_vote);
         let waits_for_disk = !self.stalled.is_empty() && !can_win && !node.checks_rollback();

@@ -33,7 +33,7 @@ pub(super) struct Ended {
 }
 
 impl GameState {
-    /// The cluster in which a game begins after the `path`. `visit` gets each state on the way.
+    /// The state of a game that begins after `path`. `visit` gets each state along the path.
     pub(super) fn after_path(cluster: &Cluster, path: &[Action], mut visit: impl FnMut(&State)) -> GameState {
         let mut current = GameState::new(cluster.initial());
         visit(&current.state);
@@ -68,7 +68,7 @@ impl GameState {
         for exchange in &mut self.client.exchanges {
             exchange.is_new = false;
         }
-        // Any other command may end the fault that has kept an answer away.
+        // Any other command may end the fault that has prevented an answer, so withdraw that harm.
         if !matches!(command.verb, Verb::Get | Verb::Wait | Verb::Settle) {
             self.client.harm.take_if(|harm| matches!(harm, Harm::NoAnswer(_)));
         }
@@ -213,7 +213,7 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Fires the timers that are due, each after the last one has had its effect.
+    /// Fires the timers that are due. After each one, delivers and syncs until nothing is left.
     fn fire_timers(&mut self, is_due: impl Fn(&GameState, &MemNode) -> bool) -> Result<(), &'static str> {
         let mut result = Ok(());
         for id in self.current.ids() {

@@ -8,10 +8,10 @@ use crate::mix::rng::Rng;
 use katakv_core::AckLevel;
 use katakv_model_actors::Cluster;
 
-/// How often a walk draws commands, at most.
+/// Bounds the random number of times that a walk draws commands.
 const DRAWS_MAX: usize = 14;
 
-/// How likely each kind of draw is, by its number in [`draw`].
+/// The weight of each kind of command, indexed by the `kind` of [`draw`].
 const WEIGHTS: [f64; 9] = [5.0, 4.0, 1.0, 3.0, 2.0, 1.5, 1.0, 2.0, 2.0];
 
 const PUT: Verb = Verb::Put(AckLevel::Quorum);
@@ -128,7 +128,8 @@ fn simpler(commands: &[Command]) -> Vec<Vec<Command>> {
     all
 }
 
-/// The cluster after `commands`, without the cost of recording them, and how many of them were refused.
+/// Runs `commands` from the end of `game`, without the cost of recording them. Returns the final state, and
+/// how many commands were refused.
 pub fn end_of(game: &Game, commands: &[Command]) -> (GameState, usize) {
     let mut current = game.current.clone();
     let ends = commands

@@ -1,8 +1,9 @@
-//! Shows recoverability during the search for a scope's states.
+//! A shortcut that shows recoverability during the main search of a scope.
 //!
-//! For each state it notes one delivery or sync that changes it. A state without any is *drained*. If these steps have
-//! no cycle, they lead from every state to a drained one. If each of those can be repaired, every state recovers.
-//! Otherwise nothing is known, because other steps may help, and [`analyze`](super::analyze) has to decide.
+//! For each state, the search records one delivery or sync that changes it. A state without any is *drained*.
+//! If the recorded steps have no cycle, they lead from every state to a drained one. If each drained state
+//! can be repaired, every state recovers. Otherwise nothing is known, because other steps may help, and
+//! [`analyze`](super::analyze) must decide.
 
 use super::Recoverability;
 use super::repair::Repair;
@@ -15,19 +16,20 @@ use std::hash::BuildHasherDefault;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-/// Shared by the threads of one search.
+/// Records one delivery or sync for each state. The threads of a search share this value.
 #[derive(Clone, Default)]
 pub(crate) struct Drains(Arc<Mutex<Noted>>);
 
 thread_local! {
-    /// The step that this thread has noted last, with the digest of the state before it. A search asks for the actions of
-    /// a state, and then takes each of them on the same thread. It need not compute this one again.
+    /// The step that this thread has recorded last, with the digest of the state before it. A search asks for
+    /// the actions of a state, and then takes each of them on the same thread. This cache saves computing
+    /// that step again.
     static LAST_STEP: RefCell<Option<(u64, Action, Transition)>> = const { RefCell::new(None) };
 }
 
 #[derive(Default)]
 struct Noted {
-    /// The digests of a state and of the next one.
+    /// For each recorded step, the digests of the states before and after it.
     steps: Vec<(u64, u64)>,
     drained: Vec<State>,
 }
@@ -55,15 +57,16 @@ impl Watcher for Drains {
 }
 
 impl Drains {
-    /// The result, if the noted steps show that every state recovers. The search must have been exhaustive.
-    /// Gives up once `goes_on` says no.
+    /// Returns a result if the recorded steps show that every state recovers. The search must have been
+    /// exhaustive. Returns `None` otherwise, or as soon as `goes_on` returns false.
     pub(crate) fn all_recover(
         &self,
         cluster: &Cluster,
         goes_on: impl Fn() -> bool,
     ) -> Option<Recoverability> {
         let Noted { steps, drained } = &*self.lock();
-        let (mut repair, mut timers) = (Repair::new(cluster), 0);
+        let mut repair = Repair::new(cluster);
+        let mut timers = 0;
         for state in drained {
             goes_on().then_some(())?;
             timers = timers.max(repair.timers_needed(state)?);
@@ -83,7 +86,7 @@ impl Drains {
 
 /// Whether `steps` lead from each of their states to one of `ends`.
 fn all_lead_to(steps: &[(u64, u64)], ends: impl Iterator<Item = u64>) -> bool {
-    // `None` for the states that are known to get there.
+    // Maps each state to the next one, or to `None` once the state is known to lead to an end.
     let pairs = steps.iter().map(|(from, to)| (*from, Some(*to)));
     let mut next: HashMap<_, _, BuildHasherDefault<Digest>> =
         pairs.chain(ends.map(|end| (end, None))).collect();

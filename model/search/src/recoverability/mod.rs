@@ -1,25 +1,25 @@
-//! Recoverability: from every state, the replicas can recover as soon as machines, disks and the network let
-//! them.
+//! Checks recoverability: from every state, the replicas can recover once the faults stop.
 //!
-//! A state is *recovered* if a leader serves that has every write acknowledged at quorum, the other two
-//! follow it and have applied all that it has, and all three are voters. No move is in progress, and a fourth node
-//! has no data. Every state of a scope must lead to
-//! such a state by *fair* steps alone: deliveries, syncs and timeouts; no crash, no client.
+//! A state is *recovered* if a serving leader has every write that was acknowledged at quorum, the other two
+//! replicas follow it and have applied its whole log, and all three are voters. No move is in progress, and a
+//! fourth node has no data. Every state of a scope must lead to such a state by *fair* steps alone:
+//! deliveries, syncs and timeouts, but no crashes or client requests.
 //!
 //! The search records the scope's graph, every state and every edge, and walks it backwards from the
 //! recovered states. (Stateright's `eventually` misses cycles and paths that join, and its visitors see
 //! states, not edges.)
 //!
-//! A scope's budgets end: in its last epoch no timer fires any more. So a state with no message in flight and
-//! nothing to sync is *repaired* beyond the budgets. Timers fire, one at a time, and after each everything is
-//! delivered and synced. The state is recoverable if at most [`TIMERS_MAX`] timers are enough, of any
-//! replicas. Every other state leads to such states by deliveries and syncs, which have no budget. Each of
-//! those is a state of the scope and is checked itself, so the search finds what gets stuck in only one of
-//! several orders.
+//! A scope's budgets run out: in its last epoch, no timer fires any more. So a *drained* state, which has
+//! nothing to deliver or sync, is *repaired* beyond the budgets. Timers fire one at a time, and after each
+//! one everything is delivered and synced. The state is recoverable if at most [`TIMERS_MAX`] timers, of any
+//! replicas, are enough. Every other state leads to drained states by deliveries and syncs, which have no
+//! budget. Each drained state is a state of the scope and is checked itself. So the search also finds a
+//! cluster that gets stuck in only one of several orders.
 //!
-//! A walk has no graph. There the state is drained, and timers fire in random orders.
+//! A random walk has no graph. So its state is drained, and then timers fire in random orders.
 //!
-//! `repair.rs` repairs a state. `drains.rs` is a shortcut that saves this second search where no state is stuck.
+//! `repair.rs` repairs a state. `drains.rs` is a shortcut that saves this second search where no state is
+//! stuck.
 
 mod drains;
 mod repair;
@@ -38,16 +38,16 @@ use std::ops::ControlFlow;
 /// How many timers may fire until the replicas have recovered.
 pub const TIMERS_MAX: usize = 6;
 
-/// Its name among the properties that catch mutants.
+/// The name of this check among the properties that catch mutants.
 pub const NAME: &str = katakv_model_mutants::STUCK;
 
 /// From which states of a scope the replicas can recover.
 pub struct Recoverability {
     /// Unique states.
     pub states: usize,
-    /// How many of them do not lead to a recovered state.
+    /// How many states do not lead to a recovered state.
     pub stuck: usize,
-    /// How many timers are needed at most.
+    /// The most timers that any state needs to recover.
     pub timers: usize,
     /// The shortest path to a stuck state.
     pub nearest: Option<Trace>,
@@ -62,8 +62,10 @@ pub fn analyze(
 ) -> Option<Recoverability> {
     let mut repair = Repair::new(cluster);
     let mut timers = 0;
-    // By place in the order of the search: whether a state recovers, and the fair steps between states.
-    let (mut recovers, mut steps) = (Vec::new(), Vec::new());
+    // Whether each state recovers, and the fair steps between states. Both use the states' indexes in
+    // breadth-first order.
+    let mut recovers = Vec::new();
+    let mut steps = Vec::new();
     let reached = shortest::breadth_first(cluster, |met| {
         if met.is_new {
             visit(met.place + 1)?;
@@ -79,8 +81,8 @@ pub fn analyze(
         ControlFlow::Continue(())
     });
     reached.exhaustive?;
-    // A state recovers if a step leads to one that does. Most steps lead to a later place, so few rounds are
-    // enough.
+    // A state recovers if a step leads to a state that recovers. Most steps lead to a higher index, so few
+    // rounds are needed.
     let mut changed = true;
     while std::mem::take(&mut changed) {
         for (from, to) in steps.iter().rev() {
@@ -118,23 +120,24 @@ fn has_excluded_fair_step(cluster: &Cluster, state: &State) -> bool {
     fair.any(|action| cluster.follow(state, action).is_none() && cluster.perform(state, action).is_some())
 }
 
-/// For one state of a scope that is too large to analyze: deliveries and syncs after which no repair is found, if the scope
-/// asks for recoverability.
+/// Like [`without_repair`], but returns `None` unless the scope asks for recoverability. It checks single
+/// states of a scope that is too large for [`analyze`].
 pub(crate) fn steps_until_stuck(cluster: &Cluster, state: &State) -> Option<Vec<Action>> {
     cluster.scope.recoverability.then_some(())?;
     without_repair(cluster, state)
 }
 
-/// Deliveries and syncs from `state` after which no repair is found, in any scope.
+/// Drains `state`, and tries to repair it by firing timers in random orders. If that fails, returns the
+/// deliveries and syncs that have drained it. Works in any scope.
 pub fn without_repair(cluster: &Cluster, state: &State) -> Option<Vec<Action>> {
     let (steps, state) = match state.network().kind() {
         NetworkKind::Duplicating => (Vec::new(), state.clone()),
         _ => drained(cluster, state.clone()),
     };
-    (!Repair::new(cluster).happens_by_chance(&state)).then_some(steps)
+    (!Repair::new(cluster).recovers_with_random_timers(&state)).then_some(steps)
 }
 
-/// Where an attempt to recover from `state` leaves each replica, in a sentence.
+/// Describes the state of each replica after one attempt to recover from `state`.
 pub fn attempt_text(cluster: &Cluster, state: &State) -> Option<String> {
     let end = Repair::new(cluster).after_each_timer(state)?;
     let nodes = end
@@ -146,7 +149,8 @@ pub fn attempt_text(cluster: &Cluster, state: &State) -> Option<String> {
             .members()
             .moving
             .map(|_| format!(" and the members “{}”", node.members()));
-        let (id, last) = (node.id(), node.log().last());
+        let id = node.id();
+        let last = node.log().last();
         format!(
             "{id} {}, with a log up to {last}{}",
             standing(node),
@@ -181,7 +185,7 @@ mod tests {
         assert_eq!(steps_until_stuck(&cluster, &asked.unwrap().state), None);
     }
 
-    /// Its peers have left, too, and know nothing of the partition.
+    /// The bootstrap member's peers have left the group too, and know nothing of the partition.
     #[test]
     fn a_new_bootstrap_member_learns_from_the_layout_that_its_partition_has_moved() {
         let scope = scopes::find("moved-away with recoverability=true").unwrap();

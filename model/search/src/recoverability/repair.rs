@@ -7,16 +7,17 @@ use katakv_model_actors::{Action, Cluster, ControlInput, History, Msg, NetworkKi
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-/// How many deliveries and syncs may follow a timer. More means that messages go in circles.
+/// The most deliveries and syncs after one timer. If there are more, the replicas exchange messages without
+/// end.
 const DRAIN_STEPS_MAX: usize = 1_000;
 
-/// A repair by chance is tried so many times, with so many timers each.
-const CHANCES: (u64, u64) = (20, 40);
+/// The number of attempts at a repair with random timers, and the number of timers in each attempt.
+const RANDOM_ATTEMPTS: (u64, u64) = (20, 40);
 
 /// Repairs states in which no message is in flight and nothing is to be synced.
 pub(super) struct Repair<'a> {
     cluster: &'a Cluster,
-    /// How many timers each state needs, by its digest without budgets.
+    /// A cache of how many timers each state needs, keyed by the state's digest without budgets.
     known: HashMap<u64, Option<usize>>,
 }
 
@@ -26,8 +27,8 @@ impl Repair<'_> {
         Repair { cluster, known }
     }
 
-    /// How many timers it takes until the replicas have recovered. `None` if a message or a sync has to come
-    /// first, or if no number of timers is enough.
+    /// How many timers must fire until the replicas have recovered. `None` if `state` still has something to
+    /// deliver or sync, or if `TIMERS_MAX` timers are not enough.
     pub(super) fn timers_needed(&mut self, state: &State) -> Option<usize> {
         let state = self.at_rest(state)?;
         let digest = state.digest();
@@ -40,16 +41,16 @@ impl Repair<'_> {
     }
 
     /// Whether timers in some random order repair a drained state. With six nodes there are too many orders to try all.
-    pub(super) fn happens_by_chance(&self, state: &State) -> bool {
+    pub(super) fn recovers_with_random_timers(&self, state: &State) -> bool {
         let Some(start) = self.at_rest(state) else {
             return false;
         };
-        (0..CHANCES.0).any(|chance| {
+        (0..RANDOM_ATTEMPTS.0).any(|attempt| {
             let mut state = start.clone();
-            (0..CHANCES.1).any(|timer| {
+            (0..RANDOM_ATTEMPTS.1).any(|timer| {
                 self.is_recovered(&state) || {
                     let timers = timers(&state);
-                    let place = mix([chance, timer]) % timers.len() as u64;
+                    let place = mix([attempt, timer]) % timers.len() as u64;
                     state = self
                         .fire(&state, &timers[place as usize])
                         .unwrap_or_else(|| start.clone());
@@ -59,12 +60,12 @@ impl Repair<'_> {
         })
     }
 
-    /// The state after everything has arrived, and then the timers have fired one after the other.
+    /// Drains `state`, and then fires the replicas' timers one after the other. Returns the resulting state.
     pub(super) fn after_each_timer(&self, state: &State) -> Option<State> {
         let mut state = self.at_rest(state).or_else(|| self.drain(state.clone()))?;
         for node in Vec::from_iter(state.all().map(|replica| replica.node().id())) {
             let timer = state.replica(node).timer();
-            // A follower that has a leader keeps it.
+            // Skip the timer of a follower whose leader still leads.
             let leader = state.replica(node).node().leader();
             let is_led = leader.is_some_and(|leader| state.replica(leader).timer() == Timer::Heartbeat);
             if timer == Timer::Heartbeat || !is_led {
@@ -74,13 +75,13 @@ impl Repair<'_> {
         Some(state)
     }
 
-    /// Where a repair begins, unless a message or a sync has to come first.
+    /// The state from which a repair begins. `None` if `state` still has something to deliver or sync.
     fn at_rest(&self, state: &State) -> Option<State> {
         if state.network().kind() != NetworkKind::Duplicating {
             let is_drained = self.cluster.next_drain_step(state).is_none();
             return is_drained.then(|| self.without_budgets(state));
         }
-        // Such a network is never drained. So it loses all that it has, and repeats nothing from then on.
+        // A duplicating network never drains. So drop all its messages, and duplicate none from now on.
         let mut state = self.without_budgets(state);
         state.keep_messages_once(|_| false);
         self.drain(state)
@@ -102,8 +103,8 @@ impl Repair<'_> {
         None
     }
 
-    /// The state after `timer` and all that follows from it. The timeouts for which a restarted replica waits for a silent peer
-    /// count as one.
+    /// Fires `timer`, and drains the state. The timeouts during which a restarted replica waits for a silent
+    /// peer count as one timer.
     fn fire(&self, state: &State, timer: &Action) -> Option<State> {
         let once = |state: &State| self.drain(self.cluster.perform(state, timer)?.state);
         let mut state = once(state)?;
@@ -172,7 +173,8 @@ impl Repair<'_> {
     }
 }
 
-/// Delivers and syncs until nothing is left, or messages go in circles. Returns those steps, and the state after them.
+/// Delivers and syncs until nothing is left, or for `DRAIN_STEPS_MAX` steps. Returns those steps, and the
+/// state after them.
 pub(super) fn drained(cluster: &Cluster, mut state: State) -> (Vec<Action>, State) {
     let mut steps = Vec::new();
     while steps.len() < DRAIN_STEPS_MAX
@@ -184,8 +186,8 @@ pub(super) fn drained(cluster: &Cluster, mut state: State) -> (Vec<Action>, Stat
     (steps, state)
 }
 
-/// A delivery or a sync, and the state after it. Appends arrive in the order of the log: each one that overtakes another makes the
-/// leader send its window again.
+/// Takes one delivery or sync, and returns it with the next state. Appends arrive in log order, because each
+/// append that overtakes another makes the leader resend its window.
 fn step_in_order(cluster: &Cluster, state: &State) -> Option<(Action, State)> {
     let mut actions = Vec::new();
     cluster.enabled(state, &mut actions);
@@ -200,15 +202,17 @@ fn step_in_order(cluster: &Cluster, state: &State) -> Option<(Action, State)> {
     Some((action.clone(), next.state))
 }
 
-/// The timer of each replica, and what its node learns from the layout at intervals: that the cluster has begun, and whom to ask
-/// if all its peers have left. A leader that is no member any more gets no answers, so check-quorum makes it step down.
+/// The actions that a repair may take. These are each replica's timer, and two inputs that a node gets from
+/// the layout at intervals: that the cluster has begun, and whom to ask if all its peers have left. A leader
+/// that is no longer a member may also step down: it gets no answers, so check-quorum would depose it.
 fn timers(state: &State) -> Vec<Action> {
     let mut timers = Vec::new();
     let nodes = state.all().map(|replica| replica.node());
     let leaders = nodes.filter(|node| node.serving() && node.committed_group().is_some());
     let leader = leaders.max_by_key(|node| node.epoch());
     for replica in state.all() {
-        let (node, timer) = (replica.node().id(), replica.timer());
+        let node = replica.node().id();
+        let timer = replica.timer();
         timers.push(Action::Timeout { node, timer });
         let input = leader.and_then(|leader| match replica.node() {
             own if own.is_new() => Some(ControlInput::Start(StartFact::Begun)),

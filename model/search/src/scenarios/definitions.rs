@@ -212,7 +212,8 @@ pub static ALL: [Scenario; 7] = [
     },
 ];
 
-/// All three guarantees in one run. Its scope is too large for a guarantee, so the scope itself requires the run.
+/// A scenario with all three guarantees in one run. Its scope is too large to be part of a guarantee, so the
+/// check of that scope requires the scenario.
 pub static WHOLE_DESIGN: Scenario = Scenario {
     name: "a write is read after its leader has died",
     question: "How do the three guarantees work together?",
@@ -276,7 +277,7 @@ impl Milestone {
     }
 }
 
-/// What the milestones ask of a step. A question about a state is about the state after the step.
+/// The predicates that milestones use. Those about a state read the state after the step.
 impl Edge<'_> {
     fn node(&self, id: NodeId) -> &MemNode {
         self.after.replica(id).node()
@@ -317,12 +318,13 @@ impl Edge<'_> {
             .is_some_and(|old| self.stores(id, old))
     }
 
-    /// How many appends fill a window. A single one would be no pipeline.
+    /// How many appends fill a window. At least two, because a single append would show no pipelining.
     fn window(&self) -> u64 {
         self.cluster.scope.limits.window.max(2).into()
     }
 
-    /// Whether n0 has a whole window in flight to `follower`, one entry an append, from the index `first` on.
+    /// Whether n0 has a full window of appends in flight to `follower`, with one entry each, starting at the
+    /// index `first`.
     fn has_full_window(&self, follower: NodeId, first: u64) -> bool {
         let in_flight = self
             .node(N0)
@@ -332,7 +334,7 @@ impl Edge<'_> {
         in_flight.map(|index| index.0).eq(first..first + self.window())
     }
 
-    /// Whom n1 and n2 take for the leader.
+    /// The leader that n1 knows, and the leader that n2 knows.
     fn leaders_of_followers(&self) -> [Option<NodeId>; 2] {
         [N1, N2].map(|id| self.node(id).leader())
     }

@@ -25,7 +25,7 @@ pub struct Scenario {
     pub name: &'static str,
     /// The question that the scenario answers.
     pub question: &'static str,
-    /// The guarantee that the scenario is about. Of a run through several, the last one.
+    /// The guarantee that the scenario is about. If the run involves several, this is the last one.
     pub guarantee: &'static str,
     /// The scope in which the scenario must occur.
     pub scope: &'static str,
@@ -51,7 +51,7 @@ struct Edge<'a> {
     after: &'a State,
 }
 
-/// The scenario called `name`, in any case.
+/// The scenario called `name`, ignoring case.
 pub fn named(name: &str) -> Option<&'static Scenario> {
     every().find(|it| it.name.eq_ignore_ascii_case(name.trim()))
 }
