@@ -1,11 +1,12 @@
-//! What a trace is meant to show. A claim is only text and numbers: whoever calls it violated has to evaluate it first.
+//! Claims: what a trace is meant to show. A claim is only text and numbers, so a caller must evaluate it
+//! before reporting a violation.
 
 use crate::Trace;
 use katakv_core::NodeId;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// A trace with its claim. As JSON it is the trace with one more key, which older releases pass over.
+/// A trace with its claim. In JSON, the claim is one more key of the trace, which older releases ignore.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Claimed {
     /// The path.
@@ -23,7 +24,7 @@ pub struct Claim {
     /// The question that the trace answers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub question: Option<Question>,
-    /// With a question of liveness: how the steps are a fair run.
+    /// For a question of liveness: where the faults end, and where the cycle begins.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub run: Option<FairRun>,
     /// Expressions whose values are shown at every step.
@@ -35,31 +36,32 @@ pub struct Claim {
     pub budgets: Option<String>,
 }
 
-/// Each text is an expression, or the name of something that is built in.
+/// The question that a trace answers. Each text is an expression, or a built-in name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Question {
-    /// This must be true in every state, and is false after the last step.
+    /// An invariant, which is false after the last step.
     Always(String),
-    /// This was looked for, and is true after the last step.
+    /// The goal of a search, which is true after the last step.
     Find(String),
     /// The goal must become true in every fair run, and does not in this one.
     Eventually {
-        /// Without it, the goal must become true once, from the start.
+        /// The condition after which the goal must become true. With `None`, the goal must become true once,
+        /// from the start.
         whenever: Option<String>,
         /// What must become true.
         goal: String,
     },
 }
 
-/// The parts of a run that liveness is about.
+/// How the steps of a trace form a fair run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FairRun {
     /// How many steps come before the faults end.
     pub faulty_steps: usize,
-    /// The node that takes no step after that.
+    /// The node that takes no step after the faults end.
     pub away: Option<NodeId>,
-    /// The step, counted from 1, that can follow the last one again.
+    /// The first step of the cycle, counted from 1. That step can follow the last one again.
     pub cycle_from: Option<usize>,
 }
 
@@ -81,7 +83,8 @@ impl Claimed {
 
     /// Why the claim does not fit the steps, if it does not.
     pub(crate) fn contradiction(&self) -> Option<&'static str> {
-        let (run, steps) = (self.claim.run?, self.trace.steps.len());
+        let run = self.claim.run?;
+        let steps = self.trace.steps.len();
         if !matches!(self.claim.question, Some(Question::Eventually { .. })) {
             return Some("only a trace that says `eventually` has a fair run");
         }
@@ -115,7 +118,7 @@ impl fmt::Display for Question {
 }
 
 impl FairRun {
-    /// What is said before the step with this number.
+    /// The sentences that a text trace has before the step with this number.
     pub fn before(&self, step: usize) -> Vec<String> {
         let mut sentences = Vec::new();
         if step == self.faulty_steps + 1 {

@@ -8,7 +8,7 @@
 //!       The cycle begins with step 2.
 //!    2. ...
 //! ```
-//! Where such a sentence stands counts, and not its number. So steps can be added and removed.
+//! The parser uses the position of such a sentence and ignores its number, so steps can be added and removed.
 
 use crate::claim::{Claim, FairRun, Question};
 use katakv_core::NodeId;
@@ -16,7 +16,7 @@ use katakv_model_actors::world::nodes::NODES;
 
 /// A line of a claim.
 #[derive(Clone, Copy)]
-pub(crate) enum Said<'a> {
+pub(crate) enum ClaimLine<'a> {
     Always(&'a str),
     Find(&'a str),
     Whenever(&'a str),
@@ -27,32 +27,35 @@ pub(crate) enum Said<'a> {
     CycleBegins,
 }
 
-impl Said<'_> {
-    /// A line below `scope:`, before any step.
-    pub(crate) fn in_head(line: &str) -> Option<Said<'_>> {
+impl ClaimLine<'_> {
+    /// Parses a line of the header, which is below `scope:` and before the first step.
+    pub(crate) fn in_head(line: &str) -> Option<ClaimLine<'_>> {
         let (key, value) = line.split_once(':')?;
         Some(match key.trim().to_lowercase().as_str() {
-            "always" => Said::Always(value),
-            "find" => Said::Find(value),
-            "whenever" => Said::Whenever(value),
-            "eventually" => Said::Eventually(value),
-            "show" => Said::Show(value),
-            "budgets" => Said::Budgets(value),
+            "always" => ClaimLine::Always(value),
+            "find" => ClaimLine::Find(value),
+            "whenever" => ClaimLine::Whenever(value),
+            "eventually" => ClaimLine::Eventually(value),
+            "show" => ClaimLine::Show(value),
+            "budgets" => ClaimLine::Budgets(value),
             _ => return None,
         })
     }
 
-    /// A line between steps, without its comment.
-    pub(crate) fn between_steps(line: &str) -> Option<Said<'_>> {
+    /// Parses a line between two steps. The caller has removed any comment from it.
+    pub(crate) fn between_steps(line: &str) -> Option<ClaimLine<'_>> {
         let words = String::from_iter(line.to_lowercase().split_whitespace());
         if words.starts_with("thefaultsend") {
-            return Some(Said::FaultsEnd(line));
+            return Some(ClaimLine::FaultsEnd(line));
         }
-        words.starts_with("thecyclebegins").then_some(Said::CycleBegins)
+        words
+            .starts_with("thecyclebegins")
+            .then_some(ClaimLine::CycleBegins)
     }
 }
 
-/// An expression stands in backticks. One that a line cannot hold is a string of JSON.
+/// Puts an expression in backticks. If it has a backtick or a character that a line cannot hold, writes it as
+/// a JSON string instead.
 fn quoted(text: &str) -> String {
     if text.contains(|letter: char| letter == '`' || letter == '\u{feff}' || letter.is_control()) {
         return serde_json::json!(text).to_string().replace('\u{feff}', "\\ufeff");
@@ -91,7 +94,7 @@ impl Claim {
     }
 }
 
-/// A claim, while its lines are read.
+/// Builds a claim from its lines.
 #[derive(Default)]
 pub(crate) struct Reader {
     claim: Claim,
@@ -99,8 +102,8 @@ pub(crate) struct Reader {
 }
 
 impl Reader {
-    /// Takes a line that stands after so many `steps`.
-    pub(crate) fn take(&mut self, said: Said<'_>, steps: usize) -> Result<(), &'static str> {
+    /// Adds a line to the claim. `steps` is the number of steps before that line.
+    pub(crate) fn take(&mut self, claim_line: ClaimLine<'_>, steps: usize) -> Result<(), &'static str> {
         let Claim {
             question,
             run,
@@ -108,27 +111,28 @@ impl Reader {
             budgets,
         } = &mut self.claim;
         let is_about_liveness = matches!(question, Some(Question::Eventually { .. }));
-        let is_repeated = match said {
-            Said::Always(value) => question.replace(Question::Always(unquoted(value))).is_some(),
-            Said::Find(value) => question.replace(Question::Find(unquoted(value))).is_some(),
-            Said::Whenever(value) => self.whenever.replace(unquoted(value)).is_some(),
-            Said::Eventually(value) => {
-                let (whenever, goal) = (None, unquoted(value));
+        let is_repeated = match claim_line {
+            ClaimLine::Always(value) => question.replace(Question::Always(unquoted(value))).is_some(),
+            ClaimLine::Find(value) => question.replace(Question::Find(unquoted(value))).is_some(),
+            ClaimLine::Whenever(value) => self.whenever.replace(unquoted(value)).is_some(),
+            ClaimLine::Eventually(value) => {
+                let whenever = None;
+                let goal = unquoted(value);
                 question
                     .replace(Question::Eventually { whenever, goal })
                     .is_some()
             }
-            Said::Show(value) => {
+            ClaimLine::Show(value) => {
                 shown.push(unquoted(value));
                 false
             }
-            Said::Budgets(value) => {
+            ClaimLine::Budgets(value) => {
                 *budgets = Some(unquoted(value));
                 false
             }
-            // In any other trace these are words like any others.
-            Said::FaultsEnd(_) | Said::CycleBegins if !is_about_liveness => false,
-            Said::FaultsEnd(sentence) => {
+            // In a trace that is not about liveness, these sentences mean nothing.
+            ClaimLine::FaultsEnd(_) | ClaimLine::CycleBegins if !is_about_liveness => false,
+            ClaimLine::FaultsEnd(sentence) => {
                 let begun = FairRun {
                     faulty_steps: steps,
                     away: away(sentence)?,
@@ -136,7 +140,7 @@ impl Reader {
                 };
                 run.replace(begun).is_some()
             }
-            Said::CycleBegins => {
+            ClaimLine::CycleBegins => {
                 let run = run.as_mut().ok_or("a cycle begins only after the faults end")?;
                 run.cycle_from.replace(steps + 1).is_some()
             }

@@ -1,5 +1,5 @@
-//! Whether a replica grants what a peer asks for, and why not. A denial often sends nothing and changes
-//! nothing, so without these words a reader would miss it.
+//! Describes whether a replica grants a peer's request, and if not, why. A denial often sends nothing and
+//! changes nothing, so a reader would otherwise miss it.
 
 use crate::denial;
 use katakv_core::{Effect, Message, NodeId, Timer};
@@ -59,7 +59,7 @@ pub(crate) fn sent<'a>(step: &'a Step<'_>) -> impl Iterator<Item = (NodeId, &'a 
     })
 }
 
-/// The messages that a step from `old` to `new` has added to those that wait for the disk.
+/// The messages that a step from `old` to `new` has begun to hold until the next sync.
 pub(crate) fn held<'a>(old: &'a MemNode, new: &'a MemNode) -> impl Iterator<Item = (NodeId, &'a Message)> {
     let copies = |node: &'a MemNode, message| node.held_messages().filter(|it| *it == message).count();
     new.held_messages()

@@ -1,4 +1,5 @@
-//! Why a replica denies a vote or a pre-vote. The core takes the step again, and reports the rule that stops it.
+//! Finds out why a replica denies a vote or a pre-vote, by running the step again and recording which rule
+//! refuses.
 
 use katakv_core::{Branch, EntryId, Epoch, Membership, Message, NodeId, Rules};
 use katakv_model_actors::cluster::step::Step;
@@ -6,7 +7,8 @@ use katakv_model_actors::{Cluster, DynRules, Mutation};
 use katakv_model_process::panic_guard::guard_panic;
 use std::sync::{Mutex, OnceLock};
 
-/// `None` if the core returns before it considers the request, as it does for a removed sender.
+/// Why the replica denies the request of `step`. `None` if the core returns before it considers the request,
+/// as it does for a removed sender.
 pub(crate) fn reason(cluster: &Cluster, step: &Step<'_>) -> Option<String> {
     let mut node = step.replica()?.0.node().clone();
     let mut input = step.transition.input.as_deref()?.clone();
@@ -20,12 +22,12 @@ pub(crate) fn reason(cluster: &Cluster, step: &Step<'_>) -> Option<String> {
     watched.reason.into_inner()?
 }
 
-/// Passes the rules of elections on to `mutation`.
+/// Forwards the election rules to `mutation`, and records their refusals.
 struct Watched {
     mutation: &'static DynRules,
     /// Why the latest rule refuses the request, if it does.
     refusal: Mutex<Option<String>>,
-    /// The refusal at the moment when the core has taken a branch that denies.
+    /// The value of `refusal` when the core first took a branch that denies the request.
     reason: OnceLock<Option<String>>,
 }
 

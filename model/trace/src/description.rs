@@ -11,7 +11,7 @@ use katakv_model_actors::{Action, Cluster, State};
 use katakv_model_process::text::{clauses, listed};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What happens in a step, and what comes of it.
+/// A step and its results, in words.
 pub struct Description {
     /// What happens, such as a delivery. A trace is read back from this text.
     pub event: String,
@@ -51,7 +51,7 @@ impl Description {
         self
     }
 
-    /// The node's decision alone, such as why it denies a vote. A diagram draws the rest.
+    /// A sentence with only the node's decision, such as why it denies a vote. A diagram draws the rest.
     pub fn decision(&self) -> Option<String> {
         self.sentence(&self.decision)
     }
@@ -61,7 +61,7 @@ impl Description {
         self.sentence(self.results.iter().chain(&self.decision))
     }
 
-    /// All that comes of the step, including its messages.
+    /// A sentence with all results of the step, including its messages.
     pub fn in_full(&self) -> Option<String> {
         self.sentence(self.results.iter().chain(&self.decision).chain(&self.routine))
     }
@@ -72,7 +72,7 @@ impl Description {
     }
 }
 
-/// A replica's messages, its timer, and a leader's bookkeeping.
+/// Phrases for the routine results of a step: a replica's messages, its timer, and a leader's bookkeeping.
 fn routine(step: &Step<'_>) -> Vec<String> {
     let Some((before, after)) = step
         .replica()

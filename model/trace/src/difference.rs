@@ -17,7 +17,7 @@ const FOREMOST: [&str; 7] = [
     "refusal", "ahead", "record", "snapshot", "message", "reply", "held",
 ];
 
-/// Where the records differ, these topics only say the same again.
+/// The topics that are left out if the records differ, because they would only repeat that difference.
 const RECORDED: [&str; 4] = ["epoch", "vote", "members", "log"];
 
 /// Something that a replica does or has.
@@ -30,21 +30,24 @@ struct Phrase {
     to: Option<NodeId>,
 }
 
-/// What a replica does or has, the most telling first.
+/// Phrases for what a replica does or has, the most informative first.
 #[derive(Default)]
 pub struct Phrases(Vec<Phrase>);
 
-/// For each topic in which two sides differ, the phrases that only the one has, and those that only the other has.
+/// The topics in which two sides differ. Each has two lists: the phrases that only the first side has, and
+/// those that only the second has.
 pub struct Difference(Vec<(&'static str, [Vec<String>; 2])>);
 
 impl Phrases {
     fn add(&mut self, topic: &'static str, words: impl ToString) {
-        let (words, to) = (words.to_string(), None);
+        let words = words.to_string();
+        let to = None;
         self.0.push(Phrase { topic, words, to });
     }
 
     fn add_message(&mut self, topic: &'static str, verb: &str, to: NodeId, message: &Message) {
-        let (words, to) = (format!("{verb} “{}”", Msg::Peer(message.clone())), Some(to));
+        let words = format!("{verb} “{}”", Msg::Peer(message.clone()));
+        let to = Some(to);
         self.0.push(Phrase { topic, words, to });
     }
 
@@ -76,7 +79,8 @@ impl Phrases {
         }
     }
 
-    /// What stands for the entries that are gone.
+    /// Adds the epoch history and the group that replace compacted entries. `place` says where they are
+    /// stored.
     fn history(&mut self, place: &str, history: &EpochHistory) {
         self.add("history", format!("puts the epochs “{history}” into {place}"));
         if let Some(group) = history.group() {
@@ -95,7 +99,8 @@ impl Phrases {
             );
         }
         for (id, client) in store.clients.iter() {
-            let (active, done) = (client.active, client.done);
+            let active = client.active;
+            let done = client.done;
             for (seq, result) in &client.executed {
                 let result = format!(
                     "the result of the client's write {seq} ({}, {})",
@@ -254,9 +259,11 @@ impl Phrases {
         self
     }
 
-    /// How these differ from `other`. The order of phrases does not count.
+    /// How these phrases differ from `other`, ignoring their order.
     pub fn against(self, other: Phrases) -> Difference {
-        let (mut own, mut others, mut topics) = (self.0, other.0, Vec::new());
+        let mut own = self.0;
+        let mut others = other.0;
+        let mut topics = Vec::new();
         for Phrase { topic, .. } in own.iter().chain(&others) {
             if !topics.contains(topic) {
                 topics.push(*topic);
@@ -271,7 +278,8 @@ impl Phrases {
         let common = Vec::from_iter(own.extract_if(.., |phrase| {
             others.extract_if(.., |other| other == phrase).next().is_some()
         }));
-        // Two requests may get the same answer, and only one side may give both.
+        // One side may have a phrase twice and the other once, for example if two requests get the same
+        // answer.
         for phrase in own
             .iter_mut()
             .chain(&mut others)
@@ -289,7 +297,7 @@ impl Phrases {
         Difference(topics.into_iter().map(about).collect())
     }
 
-    /// All of them, in their order. A message to several replicas is one.
+    /// All phrases as text, in order. The same message to several replicas becomes one phrase.
     pub fn into_list(self) -> Vec<String> {
         let is_same_message = |one: &Phrase, next: &Phrase| one.to.is_some() && one.words == next.words;
         let text = |same: &[Phrase]| match same[0].to {
@@ -305,7 +313,8 @@ impl Phrases {
 }
 
 impl Difference {
-    /// The last resort, where no phrase tells two values apart: the first field that does.
+    /// The first field in which the `Debug` output of two values differs. This is the last resort, if no
+    /// phrase differs.
     pub fn of_fields(values: [&dyn Debug; 2]) -> Difference {
         let [one, other] = values.map(|value| format!("{value:#?}"));
         let first = one
@@ -317,12 +326,12 @@ impl Difference {
         Difference(Vec::from_iter(first.map(|line| ("field", phrases(line)))))
     }
 
-    /// Whether nothing tells the sides apart.
+    /// Whether the two sides have the same phrases.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Each topic with the phrases of both sides, the most telling first.
+    /// Each topic with the phrases of both sides, the most informative topic first.
     pub fn topics(&self) -> &[(&'static str, [Vec<String>; 2])] {
         &self.0
     }
@@ -358,7 +367,8 @@ fn field_at(value: &str, number: usize) -> String {
     format!("{} = {}", names.join("."), shown.trim_end_matches(','))
 }
 
-/// A crash would leave such a store with more than the log has.
+/// Describes an entry or snapshot that the replica has applied but not synced. After a crash, its store would
+/// be ahead of its log.
 fn store_ahead_of_disk(replica: &Replica) -> Option<String> {
     let applied = replica.node().applied();
     let disk = replica.disk();

@@ -1,17 +1,18 @@
-//! Where the model and a real node part: a line for each, with only what differs.
+//! Describes a divergence between the model and a real node: one line for each side, with only what differs.
 
 use crate::difference::{Difference, Phrases};
 use katakv_core::{Effect, Timer};
 use katakv_model_actors::MemNode;
 use std::fmt::Debug;
 
-/// Between the phrases of a line.
+/// The separator between the phrases of a line.
 pub const BETWEEN: &str = "; ";
 
-/// A line has so many phrases at most.
+/// The most phrases in a line.
 const PHRASES_MAX: usize = 4;
 
-/// What one side does and the other does not. If they differ only in their order, all that they do.
+/// For each side, the effects that the other side lacks. If the effects differ only in their order, lists all
+/// of them.
 pub fn of_effects(sides: [&[Effect]; 2]) -> [String; 2] {
     let phrases = |effects: &[Effect]| Phrases::default().effects(effects);
     let difference = phrases(sides[0]).against(phrases(sides[1]));
@@ -33,7 +34,8 @@ pub fn of_values(sides: [&dyn Debug; 2]) -> [String; 2] {
     lines(Difference::of_fields(sides), sides)
 }
 
-/// Where no phrase tells the sides apart, the lines have the first field of `values` that does.
+/// One line for each side of `difference`. If that is empty, the lines show the first field in which `values`
+/// differ.
 fn lines(mut difference: Difference, values: [&dyn Debug; 2]) -> [String; 2] {
     if difference.is_empty() {
         difference = Difference::of_fields(values);

@@ -1,17 +1,17 @@
-//! What a reader must remember of earlier steps to understand a step.
+//! Remarks that remind a reader of the earlier steps that explain a step.
 
 use katakv_core::{Effect, Epoch, Role};
 use katakv_model_actors::cluster::step::Step;
 use katakv_model_actors::{Action, Replica};
 
-/// Sentences on `step`, which follows the steps `earlier`.
+/// The remarks on `step`, which follows the steps `earlier`.
 pub(crate) fn of(earlier: &[Step<'_>], step: &Step<'_>) -> impl Iterator<Item = String> + use<> {
     [late_message(earlier, step), second_leader(earlier, step)]
         .into_iter()
         .flatten()
 }
 
-/// A message that has outlived a start of its sender or of its receiver.
+/// A remark if `step` delivers a message that was sent before its sender or receiver restarted.
 fn late_message(earlier: &[Step<'_>], step: &Step<'_>) -> Option<String> {
     let (from, to, message) = step.delivered()?;
     let message = message.clone();
@@ -19,7 +19,7 @@ fn late_message(earlier: &[Step<'_>], step: &Step<'_>) -> Option<String> {
     let numbered = || (1..).zip(earlier);
     let sources =
         numbered().filter(|(_, it)| it.action.node() == from && it.transition.effects.contains(&send));
-    // Of two equal messages, either may be the one that arrives.
+    // Say nothing if two equal messages were sent, because either may be the one that arrives.
     let [(sent, _)] = Vec::from_iter(sources)[..] else {
         return None;
     };

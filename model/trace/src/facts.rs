@@ -8,9 +8,11 @@ use serde_json::{Value, json};
 /// The variables.
 pub const NAMES: [&str; 8] = ["n0", "n1", "n2", "nodes", "acks", "writes", "crashes", "losses"];
 
-/// The value of one of [`NAMES`]. It depends only on what properties read, and on what is spent of the budgets.
+/// The value of the variable `name`, which is one of [`NAMES`]. It depends only on what properties read, and
+/// on the spent budgets.
 pub fn of(cluster: &Cluster, state: &State, name: &str) -> Value {
-    let (history, node) = (&state.history, |id| node(cluster, state, id, |_| true));
+    let history = &state.history;
+    let node = |id| node(cluster, state, id, |_| true);
     match name {
         "n0" => node(NodeId(0)),
         "n1" => node(NodeId(1)),
@@ -24,11 +26,10 @@ pub fn of(cluster: &Cluster, state: &State, name: &str) -> Value {
     }
 }
 
-/// The fields of one replica that are wanted.
+/// The fields of the replica `id` whose names `is_wanted` accepts.
 pub fn node(cluster: &Cluster, state: &State, id: NodeId, is_wanted: impl Fn(&str) -> bool) -> Value {
-    let (replica, name) = (state.replica(id), |id: Option<NodeId>| {
-        id.map_or(String::new(), |id| id.to_string())
-    });
+    let replica = state.replica(id);
+    let name = |id: Option<NodeId>| id.map_or(String::new(), |id| id.to_string());
     let node = replica.node();
     let value = node.store().get(cluster.key());
     macro_rules! wanted {
@@ -65,7 +66,7 @@ fn entry(entry: &Entry) -> Value {
     json!({"epoch": entry.id.epoch, "index": entry.id.index, "is_write": !entry.payload.ops().is_empty()})
 }
 
-/// What survives any crash, and how many records do not.
+/// The synced contents of a disk, which survive any crash, and the number of its unsynced records.
 pub fn disk(disk: &Disk) -> Value {
     json!({
         "epoch": disk.hard().epoch,

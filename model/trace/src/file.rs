@@ -13,7 +13,7 @@ fn bytes_max(file: Beginning) -> u64 {
     match (file.is_json, file.has_an_end) {
         (false, _) => 4 << 20,
         (true, false) => 64 << 20,
-        // All edges of a large scope.
+        // Enough for traces that cover all edges of a large scope.
         (true, true) => 4 << 30,
     }
 }
@@ -21,7 +21,7 @@ fn bytes_max(file: Beginning) -> u64 {
 /// Why a file gives no traces.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
-    /// It cannot be read, is no text, or is too long.
+    /// The file cannot be read, is not text, or is too long.
     #[error("cannot read {}: {}", .0.display(), .1)]
     Io(PathBuf, io::Error),
     /// A line cannot be understood.
@@ -67,13 +67,13 @@ pub fn read_visiting(path: &Path, visit: &mut Visitor<'_>) -> Result<Vec<Claimed
 
 fn parse(text: &str, visit: &mut Visitor<'_>) -> Result<Vec<Claimed>, Unreadable> {
     match text_file::is_json(text) {
-        true => parse_json(text, visit).map(crate::json::under_their_rules),
+        true => parse_json(text, visit).map(crate::json::assign_release_mutants),
         false if text.trim().is_empty() => Ok(Vec::new()),
         false => text::parse(text),
     }
 }
 
-/// The files of traces in a folder, by name.
+/// The trace files in a folder, sorted by name.
 pub fn files(folder: &Path) -> io::Result<Vec<PathBuf>> {
     let entries = fs::read_dir(folder)?.map(|entry| Ok(entry?.path()));
     let mut files = entries.collect::<io::Result<Vec<_>>>()?;
@@ -84,7 +84,7 @@ pub fn files(folder: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-/// A trace, a list of them, or those in what a command prints with `--json`.
+/// The traces in `json`, which is one trace, a list of traces, or the output of a command with `--json`.
 fn traces_in(json: &Value) -> Vec<&Value> {
     if let Value::Array(list) = json {
         return list.iter().collect();
@@ -101,13 +101,14 @@ fn traces_in(json: &Value) -> Vec<&Value> {
     found.filter(|found| !found.is_null()).collect()
 }
 
-/// Any number of values, one after the other.
+/// Parses the traces in a sequence of any number of JSON values.
 fn parse_json(text: &str, visit: &mut Visitor<'_>) -> Result<Vec<Claimed>, Unreadable> {
-    let (mut stream, mut traces) = (serde_json::Deserializer::from_str(text).into_iter(), Vec::new());
+    let mut stream = serde_json::Deserializer::from_str(text).into_iter();
+    let mut traces = Vec::new();
     loop {
         let after = text[stream.byte_offset()..].trim_start();
         let line = || text[..text.len() - after.len()].matches('\n').count() + 1;
-        let wrong = |line, why: &dyn Display| Unreadable::instead(line, ReplayError::NoTrace, why);
+        let wrong = |line, why: &dyn Display| Unreadable::with_message(line, ReplayError::NoTrace, why);
         let Some(json): Option<serde_json::Result<Value>> = stream.next() else {
             return Ok(traces);
         };

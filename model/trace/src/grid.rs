@@ -8,7 +8,8 @@ use katakv_model_actors::words::standing;
 use katakv_model_actors::{Replica, State};
 use katakv_model_process::text::joined;
 
-/// The lines below `title`, for the `state` after `steps`. A log of the model is short enough for a line.
+/// Draws `state`, which is the state after `steps`, as lines below `title`. The model's logs are short enough
+/// to fit on one line each.
 pub(crate) fn of(title: &str, state: &State, steps: &[Step<'_>]) -> String {
     let rows = Vec::from_iter(state.all().map(|replica| row(replica, steps)));
     let width = |column: usize| {
@@ -33,7 +34,8 @@ pub(crate) fn of(title: &str, state: &State, steps: &[Step<'_>]) -> String {
 fn row(replica: &Replica, steps: &[Step<'_>]) -> Vec<String> {
     let node = replica.node();
     let last = steps.iter().rfind(|step| step.action.node() == node.id());
-    // The model keeps the memory that such a replica had before its crash.
+    // Show the disk of a replica that cannot restart, because the model still has its memory from before the
+    // crash.
     let (mut cells, log) = if last.is_some_and(fails_to_restart) {
         let hard = replica.disk().hard();
         let words = format!("{} is down; its disk has epoch {}", node.id(), hard.epoch.0);
@@ -67,7 +69,8 @@ fn row(replica: &Replica, steps: &[Step<'_>]) -> Vec<String> {
     cells
 }
 
-/// A disk that recovery would refuse has no log to compare with.
+/// Whether `entry` is synced. A damaged disk has no log to compare with, so the replica's durable index
+/// decides then.
 fn is_synced(replica: &Replica, entry: EntryId) -> bool {
     let disk = replica.disk();
     disk.log().epoch_at(entry.index) == Some(entry.epoch)
@@ -79,11 +82,13 @@ fn vote(hard: HardState) -> String {
         .map_or("no vote".to_owned(), |vote| format!("vote {vote}"))
 }
 
-/// What a crash would leave of the epoch and the vote, if that is something else.
+/// A line with the synced epoch and vote, if they differ from those in memory.
 fn older_disk(replica: &Replica) -> Option<String> {
-    let (in_memory, on_disk) = (replica.node().hard(), replica.disk().hard());
+    let in_memory = replica.node().hard();
+    let on_disk = replica.disk().hard();
     let differs = (in_memory.epoch, in_memory.vote) != (on_disk.epoch, on_disk.vote);
-    // After a failed assertion the memory is that before the step, and the disk has a part of the step.
+    // Skip this after a failed assertion: the memory is then from before the step, and the disk has part of
+    // the step.
     (differs && !replica.refused()).then(|| {
         format!(
             "     its synced disk has epoch {} and {}",
@@ -93,7 +98,7 @@ fn older_disk(replica: &Replica) -> Option<String> {
     })
 }
 
-/// What the entries are.
+/// A line that describes the contents of all entries in the logs.
 fn contents(state: &State) -> Option<String> {
     let mut entries: Vec<&Entry> = Vec::new();
     for entry in state.all().flat_map(|replica| replica.node().log().all()) {

@@ -1,6 +1,6 @@
-//! A trace in the [Informal Trace Format](https://apalache-mc.org/docs/adr/015adr-trace.html), which the tools of Quint
-//! and Apalache read. Its variables are those of a question. Such a file opens again by the sentences of its
-//! steps.
+//! Traces in the [Informal Trace Format](https://apalache-mc.org/docs/adr/015adr-trace.html), which the tools
+//! of Quint and Apalache read. The variables are those that a user's expression can read. Such a file is read
+//! back from the sentences of its steps.
 
 use crate::{Claimed, Description, ReplayError, Trace, facts, text};
 use katakv_model_actors::State;

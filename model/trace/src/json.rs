@@ -9,7 +9,8 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 
 impl Trace {
-    /// Reads a trace. If its steps lack fields, each stands for the possible action that has all its other fields.
+    /// Reads a trace. A step that lacks some fields stands for the enabled action that matches its other
+    /// fields.
     pub fn from_json(json: &Value) -> Result<Trace, serde_json::Error> {
         Trace::deserialize(json).or_else(|error| complete(json).ok_or(error))
     }
@@ -31,13 +32,14 @@ impl Claimed {
     }
 }
 
-/// Gives a trace that is possible only under the rules of an earlier release the mutant that has them.
-pub(crate) fn under_their_rules(mut traces: Vec<Claimed>) -> Vec<Claimed> {
+/// If a trace is possible only under the rules of an earlier release, sets its mutant to the one with those
+/// rules.
+pub(crate) fn assign_release_mutants(mut traces: Vec<Claimed>) -> Vec<Claimed> {
     let mut clusters = BTreeMap::new();
     let paths = traces.iter_mut().map(|claimed| &mut claimed.trace);
     for trace in paths.filter(|trace| trace.mutant.is_none()) {
         let both = clusters.entry(trace.scope.clone()).or_insert_with(|| {
-            // Elsewhere no replica checks for a rollback, or chooses an id.
+            // The rules differ only in scopes where a replica checks for a rollback, or chooses a rebuild id.
             let scope =
                 scopes::find(&trace.scope).filter(|it| it.limits.recall_attempts > 0 || it.moves > 0)?;
             let clusters = |rules, has_mutant| {
@@ -71,7 +73,7 @@ fn complete_in(cluster: &Cluster, mut trace: Trace, json: &Value) -> Option<Trac
     for step in json["steps"].as_array()? {
         let mut enabled = Vec::new();
         cluster.enabled(&state, &mut enabled);
-        // Where copies of a message differ only in a new field, the older model had one message: the first will do.
+        // Take the first match. Messages that differ only in a new field were one message in the older model.
         let is_meant = |action: &_| serde_json::to_value(action).is_ok_and(|action| includes(&action, step));
         let action = enabled.into_iter().find(is_meant)?;
         state = cluster.perform(&state, &action)?.state;

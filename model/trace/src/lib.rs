@@ -3,7 +3,7 @@
 //! | file | what it holds |
 //! |---|---|
 //! | `claim.rs`, `claim_text.rs` | the question that a trace answers |
-//! | `difference.rs`, `divergence.rs` | how two outcomes of a step differ; the same as a line for each |
+//! | `difference.rs`, `divergence.rs` | how two outcomes of a step differ; one line for each side |
 //! | `file.rs`, `unreadable.rs` | reads traces in any form, within limits |
 //! | `facts.rs` | a state as plain values, for questions and other tools |
 //! | `itf.rs` | a trace for the tools of Quint and Apalache |
@@ -70,7 +70,7 @@ pub enum ReplayError {
     /// The sentence of this step, counted from 1, describes none or several of the possible actions.
     #[error("step {0} describes no possible action: {1}")]
     NoMatchingAction(usize, String),
-    /// The text is no trace.
+    /// The text is not a trace, because it names no scope.
     #[error("the text names no scope")]
     NoTrace,
 }
@@ -85,8 +85,8 @@ impl Trace {
         }
     }
 
-    /// The cluster that the trace is of. If the trace is possible only in the model of an earlier release, it
-    /// is that one.
+    /// The cluster in which the trace runs. If the trace is possible only in the model of an earlier release,
+    /// the cluster uses that model.
     pub fn cluster(&self) -> Result<Cluster, ReplayError> {
         let scope = scopes::find(&self.scope).ok_or_else(|| ReplayError::UnknownScope(self.scope.clone()))?;
         if let Some(own) = self.mutant.as_deref().and_then(own_model::find) {
@@ -130,8 +130,8 @@ impl Trace {
         Ok(states)
     }
 
-    /// Why properties are violated after the last step, a sentence for each. The last one also names an assumption about faults
-    /// that a step is beyond.
+    /// Why properties are violated after the last step, one sentence for each. If a step is outside the fault
+    /// model, the last sentence also names the assumption that it breaks.
     pub fn violations(&self, cluster: &Cluster) -> Result<Vec<String>, ReplayError> {
         let states = self.replay(cluster)?;
         let last = states.last().expect("there is the initial state");
@@ -142,7 +142,7 @@ impl Trace {
         Ok(reasons)
     }
 
-    /// A sentence on the first step that is beyond the assumptions about faults, if there is one.
+    /// A sentence about the first step that is outside the fault model, if there is one.
     fn beyond(&self, cluster: &Cluster, states: &[State]) -> Option<String> {
         let mut steps = (1..).zip(self.steps.iter().zip(states));
         steps.find_map(|(number, (action, before))| {
@@ -176,8 +176,8 @@ impl Trace {
     }
 }
 
-/// The models that a trace may be of, the newest first. The nodes of 0.3.0 are not correct, so they need a
-/// mutant.
+/// The releases whose model a trace may need, the newest first. Each is a function that adapts a cluster.
+/// 0.3.0 is listed only for a trace with a mutant, because its nodes are not correct.
 fn releases(has_mutant: bool) -> &'static [fn(Cluster) -> Cluster] {
     static NEWEST_FIRST: [fn(Cluster) -> Cluster; 5] = {
         let [today, of_0_4_0, of_0_3_0, of_0_6_0, of_0_7_0] = Cluster::RELEASES;

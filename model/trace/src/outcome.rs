@@ -18,7 +18,7 @@ pub(crate) fn of(cluster: &Cluster, step: &Step<'_>) -> Vec<String> {
         // After one failure, the model does not record whether a restart fails as well.
         Some((before, _)) if before.refused() && is_restart(step.action) => Vec::new(),
         Some((before, after)) if is_restart(step.action) => restart(step.action, before, after),
-        // The violation says why.
+        // The text of the violation gives the reason.
         Some((before, after)) if after.refused() && !before.refused() => {
             let words = if after.has_panicked() {
                 "fails an assertion"
@@ -41,7 +41,8 @@ pub(crate) fn fails_to_restart(step: &Step<'_>) -> bool {
 }
 
 fn at_replica(cluster: &Cluster, step: &Step<'_>, before: &Replica, after: &Replica) -> Vec<String> {
-    let (old, new) = (before.node(), after.node());
+    let old = before.node();
+    let new = after.node();
     let mut phrases = Vec::from_iter(report(step));
     if !decision::loses_quorum(step) {
         phrases.extend(role(old, after));
@@ -124,7 +125,8 @@ fn is_vote_synced(replica: &Replica) -> bool {
 
 fn role(old: &MemNode, after: &Replica) -> Vec<String> {
     let new = after.node();
-    let (epoch, is_new_epoch) = (new.epoch().0, old.epoch() != new.epoch());
+    let epoch = new.epoch().0;
+    let is_new_epoch = old.epoch() != new.epoch();
     let mut phrases = Vec::new();
     let leads = |node: &MemNode| matches!(node.role(), Role::Leader(_));
     if leads(old) && !leads(new) {
@@ -155,7 +157,7 @@ fn role(old: &MemNode, after: &Replica) -> Vec<String> {
     phrases
 }
 
-/// A message whose sending matters more than its delivery shows.
+/// A phrase for a message that is worth noting when it is sent, because its delivery shows too little.
 fn notable_message(step: &Step<'_>, after: &Replica) -> Option<String> {
     decision::sent(step).find_map(|(to, message)| match message {
         Message::Dismissed { .. } => Some(format!("tells {to} that {to} was removed")),
@@ -172,7 +174,7 @@ fn notable_message(step: &Step<'_>, after: &Replica) -> Option<String> {
     })
 }
 
-/// What a restarted replica hears of its own claims.
+/// A phrase for what a peer tells a restarted replica about that replica's earlier claims.
 fn report(step: &Step<'_>) -> Option<String> {
     let (.., Message::Promised { claim, .. } | Message::PromisedAmong { claim, .. }) = step.delivered()?
     else {
@@ -245,7 +247,8 @@ fn log(state: &State, old: &MemNode, new: &MemNode) -> Vec<String> {
         .filter(|_| new.commit() > old.commit())
     {
         let at = EntryId::new(epoch, new.commit());
-        // A follower takes its leader's word for it. A leader has counted copies.
+        // Name the synced copies only for a leader, which has counted them. A follower trusts its leader's
+        // commit index.
         let has_synced = |replica: &&Arc<Replica>| agree_at(replica.disk().log(), new.log(), at.index);
         let copies = listed(state.all().filter(has_synced).map(|replica| replica.node().id()));
         phrases.push(match new.role() {
@@ -261,7 +264,8 @@ fn log(state: &State, old: &MemNode, new: &MemNode) -> Vec<String> {
 }
 
 fn store(old: &MemNode, new: &MemNode) -> Vec<String> {
-    let (old, new) = (old.store(), new.store());
+    let old = old.store();
+    let new = new.store();
     let changed = new
         .data()
         .iter()

@@ -1,4 +1,4 @@
-//! What is wrong with a line of a trace, be it text or JSON.
+//! The error for a line of a text or JSON trace that cannot be parsed.
 
 use crate::ReplayError;
 use std::fmt::Display;
@@ -16,11 +16,11 @@ pub struct Unreadable {
 
 impl Unreadable {
     pub(crate) fn at(line: usize, error: ReplayError, hint: &str) -> Unreadable {
-        Unreadable::instead(line, error.clone(), format_args!("{error}{hint}"))
+        Unreadable::with_message(line, error.clone(), format_args!("{error}{hint}"))
     }
 
-    /// `why` says it better than `error`.
-    pub(crate) fn instead(line: usize, error: ReplayError, why: impl Display) -> Unreadable {
+    /// An error whose message is `why`, instead of the text of `error`.
+    pub(crate) fn with_message(line: usize, error: ReplayError, why: impl Display) -> Unreadable {
         let why = why.to_string();
         Unreadable { line, why, error }
     }

@@ -5,10 +5,11 @@ use katakv_core::{Effect, Message, Role};
 use katakv_model_actors::cluster::step::Step;
 use katakv_model_actors::{Action, Cluster, Replica, State};
 
-/// Gets the replica after a step, and the step's effects.
+/// Whether a step has had its usual result. Gets the replica after the step, and the step's effects.
 type HasResult = fn(&Replica, &[Effect]) -> bool;
 
-/// The end of such a text, the words for the mere attempt, and whether a step has the result.
+/// For each usual result: the ending of the action's text that names it, the ending for a mere attempt, and a
+/// test for whether a step has the result.
 const RESULTS: [(&str, &str, HasResult); 8] = [
     ("and restarts", "and tries to restart", |it, _| !it.refused()),
     ("its log compacted", "it tries to compact its log", |it, _| {
