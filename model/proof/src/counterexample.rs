@@ -1,7 +1,8 @@
-//! A small state that has every invariant, and an action after which one is false.
+//! A counterexample to induction: a small state that satisfies every invariant, and an action that makes one
+//! false.
 //!
-//! z3 is asked for three nodes with majorities, and for as few entries as will do. The state need not be reachable:
-//! `katakv-model mutants` has paths from the start.
+//! z3 is asked for three nodes with majority quorums, and for as few entries as possible. The state need not
+//! be reachable. `katakv-model mutants` gives paths from the initial state.
 
 use super::smt::{NODES, When, Writer, tuples};
 use super::syntax::{Formula, Kind, Sort, Symbol, Variable};
@@ -11,25 +12,27 @@ use std::collections::HashMap;
 use std::fmt;
 
 const ENTRIES_MAX: usize = 5;
-/// Most actions break no promise at once, and it takes long to find that out with more entries.
+/// The most entries in the search for a broken promise. Most actions break no promise in one step, and z3
+/// takes long to find that out with more entries.
 const ENTRIES_FOR_PROMISES: usize = 3;
 
-/// See the module.
+/// A small state that satisfies every invariant, and an action that breaks an invariant or a promise.
 #[derive(Clone, Debug, Serialize)]
 pub struct Counterexample {
     /// What is wrong with the protocol.
     pub about: String,
-    /// The name of what a node has, and its values at the three nodes. A log is shown with all its entries.
+    /// The state before the action: each field's name, and its values at the three nodes. A log is shown with
+    /// all its entries.
     pub before: Vec<(&'static str, [String; 3])>,
-    /// The same after the action, which `n0` takes.
+    /// The same fields after the action, which `n0` takes.
     pub after: Vec<(&'static str, [String; 3])>,
-    /// What has been said before, and what the proof knows.
+    /// The facts, local relations and ghost relations that are true before the action.
     pub facts: Vec<String>,
     /// The action with its arguments.
     pub action: String,
     /// The name of the promise or the invariant that is false afterwards.
     pub invariant: &'static str,
-    /// How it is violated.
+    /// A sentence that says for which values the promise or invariant is false.
     pub violation: String,
 }
 
@@ -47,7 +50,7 @@ impl Model<'_> {
             .clone()
     }
 
-    /// Those in the log that ends with `last`, and before it.
+    /// The entries that come before `last` in the log that ends with `last`.
     fn ancestors(&mut self, last: &str) -> Vec<String> {
         let mut all = self.writer.values(Sort::Entry);
         all.retain(|each| {
@@ -69,7 +72,8 @@ impl Model<'_> {
         let all = self.writer.values(sort);
         let ids = Vec::from_iter(all.iter().map(|each| self.id(each)));
         let place = all.iter().position(|each| *each == value).unwrap_or(0);
-        // Two entries may have one epoch and index, as long as only one is proposed.
+        // Add primes to tell apart entries with the same epoch and index. Such entries may exist, as long as
+        // only one is proposed.
         let twins = ids[..place].iter().filter(|id| **id == ids[place]).count();
         ids[place].clone() + &"'".repeat(twins)
     }
@@ -104,7 +108,8 @@ impl Model<'_> {
     }
 
     fn facts(&mut self) -> Vec<String> {
-        let (writer, mut facts) = (self.writer, Vec::new());
+        let writer = self.writer;
+        let mut facts = Vec::new();
         for (place, symbol) in writer.protocol.symbols.iter().enumerate() {
             if symbol.sort != Sort::Bool || !matches!(symbol.kind, Kind::Local | Kind::Fact | Kind::Ghost) {
                 continue;
@@ -125,7 +130,8 @@ impl Model<'_> {
         facts
     }
 
-    /// `x = e1:2, c = n1`, of constants that begin with `prefix`.
+    /// The values of `variables`, as in `x = e1:2, c = n1`. The names of their constants in z3 begin with
+    /// `prefix`.
     fn assigned(&mut self, variables: &[Variable], prefix: &str) -> String {
         let one = |Variable { letter, sort }: &Variable| {
             format!("{letter} = {}", self.name(&format!("{prefix}{letter}"), *sort))
@@ -138,11 +144,9 @@ impl Model<'_> {
             Some(action) => format!("{}({})", action.name, self.assigned(&action.parameters, "$")),
             None => self.writer.name().to_owned(),
         };
-        let (name, text, values) = (
-            invariant.name,
-            &invariant.text,
-            self.assigned(&invariant.free, ""),
-        );
+        let name = invariant.name;
+        let text = &invariant.text;
+        let values = self.assigned(&invariant.free, "");
         Counterexample {
             about: about.to_owned(),
             before: self.nodes(When::Before),
@@ -156,17 +160,16 @@ impl Model<'_> {
 }
 
 impl Counterexample {
-    /// The smallest one that breaks a promise. If one action cannot do that, the smallest one that breaks an invariant.
+    /// Finds the smallest counterexample that breaks a promise. If one action cannot do that, finds the
+    /// smallest that breaks an invariant.
     pub(super) fn find(writer: Writer<'_>, about: &str) -> Result<Option<Counterexample>, ProofError> {
         let small = || (1..=ENTRIES_MAX).map(|entries| writer.small(entries));
         let promises = small()
             .take(ENTRIES_FOR_PROMISES)
             .map(|writer| (writer, writer.touched(&writer.protocol.promises)));
         for (writer, goals) in promises.chain(small().map(|writer| (writer, writer.goals()))) {
-            let (assumptions, violations) = (
-                writer.assumptions(),
-                Vec::from_iter(goals.iter().map(|goal| writer.violation(goal))),
-            );
+            let assumptions = writer.assumptions();
+            let violations = Vec::from_iter(goals.iter().map(|goal| writer.violation(goal)));
             let Some(place) = z3::are_possible(&assumptions, &violations)?
                 .into_iter()
                 .position(|is_violated| is_violated)
@@ -195,7 +198,7 @@ impl Counterexample {
         Ok(None)
     }
 
-    /// What the action changes at `n0`: the name, and the new value.
+    /// The fields of `n0` that the action changes, each with its new value.
     pub fn changes(&self) -> impl Iterator<Item = (&'static str, &str)> {
         let changed = self
             .before

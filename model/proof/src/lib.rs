@@ -1,16 +1,16 @@
-//! The proof for every size, and what ties it to the code.
+//! The safety proof for any number of nodes, and the refinement check that ties it to the code.
 //!
-//! `protocol.txt` is an abstract protocol. z3 proves its promises, and each step of a replica is checked against its
-//! actions. Both read the same text.
+//! `protocol.txt` is an abstract protocol. z3 proves its *promises*, which are the safety properties. The
+//! refinement check compares each step of a replica with its actions. Both read the same text.
 //!
 //! | file | what it holds |
 //! |---|---|
 //! | `protocol.txt` | the state, the actions and the promises |
 //! | `invariants.txt` | why the promises hold |
 //! | `syntax.rs`, `parse.rs` | their language |
-//! | `smt.rs`, `z3.rs`, `prove.rs` | the questions, the program that answers them, and the result |
+//! | `smt.rs`, `z3.rs`, `prove.rs` | the SMT queries, the solver that answers them, and the result |
 //! | `counterexample.rs` | a small state in which a wrong protocol breaks an invariant |
-//! | [`threads`] | work side by side |
+//! | [`threads`] | runs work in parallel |
 //! | [`refinement`] | a step of a replica as actions of the protocol |
 
 mod counterexample;
@@ -34,5 +34,5 @@ pub const TEXT: &str = concat!(include_str!("protocol.txt"), "\n", include_str!(
 static PROTOCOL: LazyLock<syntax::Protocol> =
     LazyLock::new(|| parse::parse(TEXT).expect("the protocol is well formed"));
 
-/// The same as [`TEXT`], which has the moves.
+/// An alias of [`TEXT`], which includes the moves.
 pub const MOVES_TEXT: &str = TEXT;

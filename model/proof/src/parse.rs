@@ -1,4 +1,4 @@
-//! Reads a protocol, and refuses one that z3 might not decide or that refinement could not follow.
+//! Parses a protocol. Refuses one that z3 might not decide, or that the refinement check could not follow.
 
 use super::syntax::{Action, Formula, Kind, Operator, Protocol, Sort, Symbol, Term, Update, Variable};
 use anyhow::{Context, Result, bail, ensure};
@@ -134,7 +134,7 @@ impl Parser {
         Ok(())
     }
 
-    /// What follows in parentheses, if anything does.
+    /// Parses a list of items in parentheses. Returns an empty list if no parenthesis follows.
     fn list<T>(&mut self, item: fn(&mut Parser) -> Result<T>) -> Result<Vec<T>> {
         let mut items = Vec::new();
         while self.takes(if items.is_empty() { "(" } else { "," }) {
@@ -147,7 +147,8 @@ impl Parser {
     }
 
     fn sort(&mut self) -> Result<Sort> {
-        let (name, mut sorts) = (self.next()?, Sort::ALL.into_iter().chain([Sort::Bool]));
+        let name = self.next()?;
+        let mut sorts = Sort::ALL.into_iter().chain([Sort::Bool]);
         sorts
             .find(|sort| format!("{sort:?}") == name)
             .with_context(|| format!("`{name}` is no sort"))
@@ -168,7 +169,8 @@ impl Parser {
             owner = Some(self.sort()?);
             self.expect(".")?;
         }
-        let (name, is_field) = (self.next()?, owner.is_some());
+        let name = self.next()?;
+        let is_field = owner.is_some();
         let arguments = owner.map_or_else(|| self.list(Parser::sort), |owner| Ok(vec![owner]))?;
         let sort = if self.takes(":") { self.sort()? } else { Sort::Bool };
         ensure!(
@@ -200,7 +202,7 @@ impl Parser {
         Ok(())
     }
 
-    /// The equation of a `let` always has a solution, so refinement need not look at it.
+    /// Parses a `let`. Its equation always has a solution, so the refinement check can ignore it.
     fn name(&mut self) -> Result<()> {
         let variable = self.atom()?.variable().context("a name is a variable")?;
         self.expect("=")?;

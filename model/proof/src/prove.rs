@@ -10,7 +10,7 @@ use serde::Serialize;
 use std::fmt;
 use std::time::Instant;
 
-/// With so many entries, and three nodes, each action has to be possible.
+/// The number of entries in the small world of three nodes in which each action must be possible.
 const ENTRIES: usize = 3;
 
 /// The name of the obligation that some state allows an action.
@@ -19,34 +19,36 @@ const POSSIBLE: &str = "it is possible";
 /// The result for one action, for the first state, or for the promises.
 #[derive(Debug, Serialize)]
 pub struct Obligations {
-    /// Whether its text has changing quorums. The one text has.
+    /// Whether the proved protocol has changing quorums. This is always true.
     pub has_moves: bool,
     /// The name of the action.
     pub action: &'static str,
-    /// The start and the promises are none.
+    /// False for the first state and for the promises.
     is_action: bool,
-    /// Whether any state allows it. If none does, all that is proved about it says nothing.
+    /// Whether any state allows the action. If none does, all that is proved about the action is vacuous.
     pub is_possible: bool,
-    /// How many of its goals are proved: its lemmas and the invariants that it touches, or the promises.
+    /// How many goals are proved. An action's goals are its lemmas and the invariants that it touches. The
+    /// other goals are the invariants in the first state, and the promises.
     pub proved: usize,
-    /// The others.
+    /// The names of the goals that are not proved.
     pub open: Vec<&'static str>,
-    /// What z3 could neither prove nor refute in its time: some of `open`, or that the action is possible.
+    /// What z3 could neither prove nor refute within its time limit: goals in `open`, or that the action is
+    /// possible.
     pub undecided: Vec<&'static str>,
 }
 
 /// What z3 has shown.
 #[derive(Debug, Serialize)]
 pub struct Proof {
-    /// For the first state, for each action, and for the promises.
+    /// The results for the first state, for each action, and for the promises.
     pub obligations: Vec<Obligations>,
-    /// What the invariants imply.
+    /// The names of the promises, which the invariants imply.
     pub promises: Vec<&'static str>,
-    /// For the first action of which something is open, if a small world has one.
+    /// A counterexample for the first action with a refuted goal, if z3 finds a small one.
     pub counterexample: Option<Counterexample>,
-    /// How z3 calls itself.
+    /// The version that z3 reports.
     pub solver: String,
-    /// How long it took.
+    /// How long the proof took.
     pub seconds: f64,
 }
 
@@ -81,7 +83,8 @@ impl Proof {
         let open: usize = self.obligations.iter().map(|each| each.open.len()).sum();
         let actions = || self.obligations.iter().filter(|each| each.is_action);
         let possible = actions().filter(|each| each.is_possible).count();
-        let (all, actions) = (proved + open, actions().count());
+        let all = proved + open;
+        let actions = actions().count();
         let summary = format!(
             "{proved} of {all} obligations proved by z3; {possible} of {actions} actions are possible"
         );
@@ -140,15 +143,15 @@ impl fmt::Display for Proof {
 /// The protocol without one condition of one action.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct WrongProtocol {
-    /// Its name.
+    /// The name that the condition has in brackets in the protocol.
     pub name: &'static str,
-    /// The action.
+    /// The name of the action.
     pub action: &'static str,
-    /// The condition.
+    /// The condition that the action lacks.
     pub lacks: &'static str,
 }
 
-/// All that the protocol names.
+/// One wrong protocol for each condition that has a name in brackets.
 pub fn wrong_protocols() -> Vec<WrongProtocol> {
     let of = |action: &'static Action| {
         let named = action.needs.iter().filter(|need| !need.name.is_empty());
@@ -162,7 +165,8 @@ pub fn wrong_protocols() -> Vec<WrongProtocol> {
 }
 
 impl WrongProtocol {
-    /// A state in which its action breaks an invariant. `None` if there is no small one.
+    /// Finds a state in which the action, without its condition, breaks an invariant. `None` if there is no
+    /// small one.
     pub fn refute(&self) -> Result<Option<Counterexample>, ProofError> {
         let mut protocol = PROTOCOL.clone();
         protocol.actions.retain(|action| action.name == self.action);
@@ -190,7 +194,7 @@ fn writers(protocol: &Protocol) -> Vec<Writer<'_>> {
     }))
 }
 
-/// How far the progress of [`prove`] goes.
+/// The number of cases that [`prove`] works through, which is the total for its progress.
 pub fn cases() -> usize {
     writers(&PROTOCOL).len()
 }
@@ -202,13 +206,15 @@ pub fn script() -> String {
 
 fn questions(writer: Writer<'_>) -> Vec<String> {
     let ask = |goal: &Formula| {
-        let (action, name, question) = (writer.name(), goal.name, writer.obligation(goal));
+        let action = writer.name();
+        let name = goal.name;
+        let question = writer.obligation(goal);
         format!("; {action}: unsat, if `{name}` holds\n(set-logic UF)\n{question}\n(check-sat)\n(reset)\n")
     };
     writer.goals().into_iter().map(ask).collect()
 }
 
-/// Proves the protocol, with so many z3 processes at a time. `progress` gets how many actions have begun.
+/// Proves the protocol, with `threads` z3 processes at a time. `progress` gets how many actions have begun.
 pub fn prove(threads: usize, progress: impl Fn(usize) + Sync) -> Result<Proof, ProofError> {
     prove_protocol(&PROTOCOL, threads, progress)
 }
@@ -218,7 +224,8 @@ fn prove_protocol(
     threads: usize,
     progress: impl Fn(usize) + Sync,
 ) -> Result<Proof, ProofError> {
-    let (started, writers) = (Instant::now(), writers(protocol));
+    let started = Instant::now();
+    let writers = writers(protocol);
     let results = side_by_side(&writers, threads, |place, writer| {
         progress(place);
         Some(obligations(*writer))
@@ -229,7 +236,7 @@ fn prove_protocol(
             .next()
             .map(|_| Counterexample::find(*writer, "The proof is open."))
     });
-    // What is open stays so, whether or not z3 finds a small state that shows it.
+    // Ignore it if z3 gives up on a small counterexample: the goal is open either way.
     let open = open.filter(|found| !matches!(found, Err(ProofError::Undecided(_))));
     Ok(Proof {
         obligations,
@@ -243,7 +250,8 @@ fn prove_protocol(
 fn obligations(writer: Writer<'_>) -> Result<Obligations, ProofError> {
     let invariants = writer.goals();
     let small = format!("{}\n(check-sat)\n", writer.small(ENTRIES).assumptions());
-    let (is_possible, violated) = (z3::decide(&[small])?[0], z3::decide(&questions(writer))?);
+    let is_possible = z3::decide(&[small])?[0];
+    let violated = z3::decide(&questions(writer))?;
     let named = |is_wanted: fn(Option<bool>) -> bool| {
         let wanted = invariants
             .iter()
@@ -251,10 +259,8 @@ fn obligations(writer: Writer<'_>) -> Result<Obligations, ProofError> {
             .filter(|(_, answer)| is_wanted(**answer));
         Vec::from_iter(wanted.map(|(invariant, _)| invariant.name))
     };
-    let (open, mut undecided) = (
-        named(|answer| answer != Some(false)),
-        named(|answer| answer.is_none()),
-    );
+    let open = named(|answer| answer != Some(false));
+    let mut undecided = named(|answer| answer.is_none());
     undecided.extend(is_possible.is_none().then_some(POSSIBLE));
     Ok(Obligations {
         has_moves: true,

@@ -1,9 +1,10 @@
-//! The protocol as questions to z3, in SMT-LIB.
+//! Translates the protocol into queries for z3, in SMT-LIB.
 //!
-//! z3 gets a field `n.log` as a relation `has_log(n, n.log)`. It is told that a node has at most one log, and that each
-//! constant of the question has one. That is less than the truth, so what it proves from it holds.
+//! z3 gets a field `n.log` as a relation `has_log(n, n.log)`. It may assume only that a node has at most one
+//! log, and that each constant of the query has one. That is weaker than the truth, so the proof is sound.
 //!
-//! To *find* a state, z3 is faster in a small world: it gets all values by name, and no quantifier.
+//! To *find* a state, z3 is faster in a *small world*: a finite model in which every value has a name, and no
+//! quantifier is needed.
 
 use super::syntax::{Action, Formula, Operator, Protocol, Sort, Symbol, Term, Update, Variable};
 use std::collections::BTreeSet;
@@ -11,11 +12,11 @@ use std::collections::BTreeSet;
 /// What is assumed, and what is to be shown.
 #[derive(Clone, Copy)]
 pub(super) enum Case<'a> {
-    /// The first state has the invariants.
+    /// The invariants hold in the first state.
     Start,
-    /// An action keeps them.
+    /// An action preserves the invariants.
     Action(&'a Action),
-    /// They imply the promises.
+    /// The invariants imply the promises.
     Promises,
 }
 
@@ -24,15 +25,15 @@ pub(super) enum Case<'a> {
 pub(super) struct Writer<'a> {
     pub(super) protocol: &'a Protocol,
     pub(super) case: Case<'a>,
-    /// How many entries there are, in a small world.
+    /// The number of entries in a small world. `None` for the unbounded proof.
     pub(super) entries: Option<usize>,
 }
 
-/// How a term is meant.
+/// The state in which a term is evaluated.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum When {
     Before,
-    /// Before the action, and its parameters are the constants `$a`, `$x` ...
+    /// Before the action, with its parameters bound to the constants `$a`, `$x` and so on.
     InAction,
     After,
 }
@@ -47,7 +48,7 @@ fn call(function: &str, arguments: &[String]) -> String {
 /// The nodes of a small world. Its quorums are their majorities.
 pub(super) const NODES: [&str; 3] = ["n0", "n1", "n2"];
 
-/// Every way to take one of each list.
+/// The Cartesian product of `lists`.
 pub(super) fn tuples(lists: impl Iterator<Item = Vec<String>>) -> Vec<Vec<String>> {
     lists.fold(vec![Vec::new()], |tuples, list| {
         let longer = |tuple: Vec<String>| {
@@ -79,7 +80,7 @@ impl<'a> Writer<'a> {
         }
     }
 
-    /// The same in a small world.
+    /// This writer for a small world with `entries` entries.
     pub(super) fn small(self, entries: usize) -> Writer<'a> {
         Writer {
             entries: Some(entries),
@@ -90,7 +91,7 @@ impl<'a> Writer<'a> {
     /// All values of a sort, in a small world.
     pub(super) fn values(self, sort: Sort) -> Vec<String> {
         let count = match sort {
-            // z3 takes the first value where any will do.
+            // `nobody` comes first, because z3 takes the first value where any will do.
             Sort::Node => return ["nobody"].into_iter().chain(NODES).map(str::to_owned).collect(),
             Sort::Entry => self.entries.unwrap_or_default(),
             Sort::Quorum => NODES.len(),
@@ -99,25 +100,27 @@ impl<'a> Writer<'a> {
         (0..count).map(|number| format!("{sort:?}{number}")).collect()
     }
 
-    /// A field that is true or false needs no relation.
+    /// Whether z3 gets `symbol` as a relation. That is so for fields, except for Boolean ones and in a small
+    /// world.
     fn is_relation(self, symbol: &Symbol) -> bool {
         symbol.is_field && symbol.sort != Sort::Bool && self.entries.is_none()
     }
 
-    /// A small world needs no help.
+    /// The action's lemmas. Empty in a small world, where z3 does not need them.
     fn lemmas(self) -> &'a [Formula] {
         let action = self.action().filter(|_| self.entries.is_none());
         action.map_or(&[], |action| &action.lemmas)
     }
 
-    /// Those that name something which the action changes. The others are the same afterwards.
+    /// Those of `formulas` that mention a symbol which the action changes. The action cannot affect the
+    /// others.
     pub(super) fn touched(self, formulas: &'a [Formula]) -> Vec<&'a Formula> {
         let changes =
             |goal: &&Formula| self.term(&goal.term, When::After) != self.term(&goal.term, When::Before);
         formulas.iter().filter(changes).collect()
     }
 
-    /// What has to be shown.
+    /// The formulas that must be proved in this case.
     pub(super) fn goals(self) -> Vec<&'a Formula> {
         match self.case {
             Case::Start => self.protocol.invariants.iter().collect(),
@@ -130,7 +133,7 @@ impl<'a> Writer<'a> {
         }
     }
 
-    /// A whole question: the goal holds if this is unsatisfiable.
+    /// The complete query for `goal`. The goal holds if the query is unsatisfiable.
     pub(super) fn obligation(self, goal: &Formula) -> String {
         let is_used = |each: &Formula| {
             goal.layers.is_empty()
@@ -192,7 +195,8 @@ impl<'a> Writer<'a> {
         lines.join("\n")
     }
 
-    /// Each quorum lacks one node, and the first node acts. Epochs and rounds are in the order of their numbers.
+    /// Asserts the shape of the small world. Each quorum lacks one node, the first node acts, and epochs and
+    /// rounds are ordered by their numbers.
     fn three_nodes(self) -> String {
         let mut facts = vec!["(= the_nobody nobody)".to_owned()];
         facts.extend(
@@ -214,7 +218,8 @@ impl<'a> Writer<'a> {
         format!("(assert {})", call("and", &facts))
     }
 
-    /// That the goal is false afterwards, for some values. These are constants with the names of its variables.
+    /// Asserts that `goal` is false afterwards, for some values of its variables. Each variable becomes a
+    /// constant with the same name.
     pub(super) fn violation(self, goal: &Formula) -> String {
         let (known, when) = match self.lemmas().iter().position(|lemma| std::ptr::eq(lemma, goal)) {
             Some(place) => (&self.lemmas()[..place], When::InAction),
@@ -225,8 +230,8 @@ impl<'a> Writer<'a> {
             .free
             .iter()
             .map(|each| self.constant(&each.letter.to_string(), each.sort));
-        // An invariant is assumed for all values before the action. Most proofs need it for just these, which a solver may
-        // take long to try.
+        // Assert the invariant for these constants explicitly. It is assumed for all values before the
+        // action, but most proofs need just this instance, and a solver may take long to try it.
         let is_assumed =
             self.action().is_some() && self.protocol.invariants.iter().any(|it| std::ptr::eq(it, goal));
         let instance = is_assumed.then(|| format!("(assert {})", self.term(&goal.term, When::Before)));
@@ -308,11 +313,11 @@ impl<'a> Writer<'a> {
         )
     }
 
-    /// A function from the arguments of the symbol and its old value to its new one.
+    /// Defines a function that maps the updated symbol's arguments and old value to its new value.
     fn update(self, action: &Action, update: &Update) -> String {
         let symbol = &self.protocol.symbols[update.symbol];
-        let (mut parameters, mut conditions) =
-            (String::new(), vec![self.term(&update.condition, When::InAction)]);
+        let mut parameters = String::new();
+        let mut conditions = vec![self.term(&update.condition, When::InAction)];
         for (place, (argument, sort)) in update.arguments.iter().zip(&symbol.arguments).enumerate() {
             let parameter = match action.pattern(argument) {
                 Some(pattern) => pattern.letter.to_string(),
@@ -323,8 +328,10 @@ impl<'a> Writer<'a> {
             };
             parameters += &format!("({parameter} {sort:?})");
         }
-        let (sort, value) = (symbol.sort, self.term(&update.value, When::InAction));
-        let (name, applies) = (name(symbol), call("and", &conditions));
+        let sort = symbol.sort;
+        let value = self.term(&update.value, When::InAction);
+        let name = name(symbol);
+        let applies = call("and", &conditions);
         format!("(define-fun {name}.new ({parameters}(old {sort:?})) {sort:?} (ite {applies} {value} old))")
     }
 
@@ -354,7 +361,7 @@ impl<'a> Writer<'a> {
         format!("{}{}", if is_parameter { "$" } else { "" }, variable.letter)
     }
 
-    /// The value of the symbol at this place.
+    /// The term that applies the symbol with the index `place` to `arguments`.
     pub(super) fn apply(self, place: usize, mut arguments: Vec<String>, when: When) -> String {
         let symbol = &self.protocol.symbols[place];
         let old = match self.is_relation(symbol) {
@@ -370,7 +377,8 @@ impl<'a> Writer<'a> {
     }
 
     fn declaration(self, symbol: &Symbol) -> String {
-        let (name, sort) = (name(symbol), symbol.sort);
+        let name = name(symbol);
+        let sort = symbol.sort;
         let arguments = String::from_iter(symbol.arguments.iter().map(|sort| format!("{sort:?} ")));
         match self.is_relation(symbol) {
             false => format!("(declare-fun {name} ({arguments}) {sort:?})"),

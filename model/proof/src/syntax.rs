@@ -3,22 +3,23 @@
 //! | line | meaning |
 //! |---|---|
 //! | `sort Entry x y` | `x` and `y` are variables of this sort |
-//! | `given`, `own`, `local`, `fact`, `ghost` | a symbol: see [`Kind`]. Without a sort after it, it is true or false |
+//! | `given`, `own`, `local`, `fact`, `ghost` | a symbol: see [`Kind`]. Its sort defaults to `Bool` |
 //! | `axiom`, `initially` | what is assumed: always, and of the first state |
 //! | `action name(a, x)` | a step of the node `a`, for any values of the variables |
 //! | `client name(a, x)` | a step of a client that gets a reply of `a`. It changes only ghosts |
 //! | `need` | the step is possible only if this is true |
-//! | `let y = x.miss` | a name for the lines below. It is no condition |
-//! | `hence` | what follows from that and the invariants. It is proved first, and then helps z3 |
+//! | `let y = x.miss` | a name for the lines below, and not a condition |
+//! | `hence` | a lemma, from the needs and the invariants. It is proved first, and then helps z3 |
 //! | `by logs, votes` | the `hence` above is proved from these layers alone |
-//! | `a.log := x`, `add voted(..)` | what the step changes, perhaps only `if` something is true. All of it at once |
+//! | `a.log := x`, `add voted(..)` | the changes, all made at once. Each may have an `if` condition |
 //! | `invariant`, `promise` | what is proved: by induction, and from the invariants |
-//! | `layer votes: logs` | the invariants below are proved from each other and from these layers, which is faster than from all |
+//! | `layer votes: logs` | for speed, the invariants below are proved only from each other and these layers |
 //!
-//! A formula has `not`, `and`, `or`, `->`, `=`, `!=`, `<=`, `<` and `in`. It is meant for all values of those
-//! variables that its action does not name. There is no other quantifier.
+//! A formula has `not`, `and`, `or`, `->`, `=`, `!=`, `<=`, `<` and `in`. Each variable that its action does
+//! not name is universally quantified. There is no other quantifier.
 
-/// In this order, which functions have to follow: see [`Symbol::is_field`].
+/// The type of a value. The order matters, because a function must lead to a later sort: see
+/// [`Symbol::is_field`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Sort {
     Round,
@@ -30,22 +31,22 @@ pub(super) enum Sort {
 }
 
 impl Sort {
-    /// Those that variables can have.
+    /// The sorts that a variable can have.
     pub(super) const ALL: [Sort; 5] = [Sort::Round, Sort::Entry, Sort::Epoch, Sort::Quorum, Sort::Node];
 }
 
 /// Who can know and change a symbol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// It never changes.
+    /// A symbol that never changes.
     Given,
-    /// Each node has one, and only its own steps change it.
+    /// A field that each node has, and that only the node's own steps change.
     Own,
     /// A relation that only the steps of its first argument change. The code claims it, as it does a fact.
     Local,
-    /// It never becomes false again.
+    /// A relation that stays true once it is true.
     Fact,
-    /// The code does not have it.
+    /// A symbol that exists only in the proof, and not in the code.
     Ghost,
 }
 
@@ -53,9 +54,10 @@ pub(super) enum Kind {
 pub(super) struct Symbol {
     pub(super) name: &'static str,
     pub(super) kind: Kind,
-    /// Whether it is written `n.epoch`. Every other function leads from earlier sorts to a later one. So there are only
-    /// finitely many terms, and z3 decides each question (stratified EPR: Padon et al. 2017, *Paxos Made EPR*). A field
-    /// may lead anywhere, because z3 gets it as a relation.
+    /// Whether the symbol is written as a field, like `n.epoch`. Every other function leads from earlier
+    /// sorts to a later one. So there are only finitely many terms, and z3 decides each query (stratified
+    /// EPR: Padon et al. 2017, *Paxos Made EPR*). A field may lead to any sort, because z3 gets it as a
+    /// relation.
     pub(super) is_field: bool,
     pub(super) arguments: Vec<Sort>,
     pub(super) sort: Sort,
@@ -72,7 +74,7 @@ pub(super) enum Operator {
     And,
     Or,
     Equal,
-    /// With the sort of its right side.
+    /// `<=`. This operator and `In` hold the sort of their right side.
     AtMost(Sort),
     In(Sort),
 }
@@ -81,14 +83,14 @@ pub(super) enum Operator {
 pub(super) enum Term {
     Bool(bool),
     Variable(Variable),
-    /// A symbol, by its place.
+    /// A symbol, by its index in `Protocol::symbols`, applied to arguments.
     Apply(usize, Vec<Term>),
     Not(Box<Term>),
     Binary(Operator, Box<[Term; 2]>),
 }
 
 impl Term {
-    /// Itself and all that is in it.
+    /// This term and all its subterms.
     pub(super) fn parts(&self) -> Vec<&Term> {
         let inner: &[Term] = match self {
             Term::Bool(_) | Term::Variable(_) => &[],
@@ -124,20 +126,23 @@ impl Term {
 
 #[derive(Clone, Debug)]
 pub(super) struct Formula {
-    /// Of something that is proved, or of a wrong protocol; otherwise empty.
+    /// The name of the lemma, invariant or promise, or of the wrong protocol that lacks this condition.
+    /// Otherwise empty.
     pub(super) name: &'static str,
     pub(super) text: String,
     pub(super) term: Term,
-    /// It is meant for all values of these.
+    /// The variables that are universally quantified.
     pub(super) free: Vec<Variable>,
-    /// The layers that its proof may use; all, if there is none. An invariant is in the first of them.
+    /// The layers that the formula's proof may use. An empty list allows all layers. An invariant belongs to
+    /// the first layer in its list.
     pub(super) layers: Vec<&'static str>,
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct Update {
     pub(super) symbol: usize,
-    /// A variable that the action does not name stands for every value.
+    /// The arguments for which the symbol changes. A variable that the action does not name stands for every
+    /// value.
     pub(super) arguments: Vec<Term>,
     pub(super) value: Term,
     pub(super) condition: Term,
@@ -146,10 +151,10 @@ pub(super) struct Update {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Action {
     pub(super) name: &'static str,
-    /// The first is the node that acts.
+    /// The first parameter is the node that acts.
     pub(super) parameters: Vec<Variable>,
     pub(super) is_of_client: bool,
-    /// What each `let` names, with its equation.
+    /// The variable of each `let`, with its equation.
     pub(super) names: Vec<(Variable, Term)>,
     pub(super) needs: Vec<Formula>,
     pub(super) lemmas: Vec<Formula>,
@@ -157,13 +162,13 @@ pub(super) struct Action {
 }
 
 impl Action {
-    /// The variables that have one value in it.
+    /// The variables that have a fixed value in the action: its parameters, and those of its `let` lines.
     pub(super) fn constants(&self) -> impl Iterator<Item = Variable> {
         let named = self.names.iter().map(|(variable, _)| variable);
         self.parameters.iter().chain(named).copied()
     }
 
-    /// The variable that an argument of an update stands for, if it stands for every value.
+    /// Returns the variable if `argument`, of an update, is one that stands for every value.
     pub(super) fn pattern(&self, argument: &Term) -> Option<Variable> {
         argument
             .variable()

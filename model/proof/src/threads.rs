@@ -1,10 +1,10 @@
-//! The same work on many items, side by side. The searches and the mutation tests use it, too.
+//! Runs a function on many items in parallel. The searches and the mutation tests use this too.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::{iter, panic, thread};
 
-/// Gives each of `items` to `work`, with its place, on so many `threads`. Returns the results in the order of the items. A
-/// thread ends when `work` returns `None`.
+/// Calls `work` with the index of each item and the item, on `threads` threads. Returns the results in the
+/// order of the items. A thread ends when `work` returns `None`.
 pub fn side_by_side<I: Sync, T: Send>(
     items: &[I],
     threads: usize,

@@ -1,22 +1,23 @@
-//! The program z3.
+//! Runs the solver z3.
 
 use std::io::{self, Write};
 use std::process::{Command, Stdio};
 use std::thread;
 
-/// Most questions need a hundredth of this.
+/// The time limit of one query. Most queries need a hundredth of it.
 const QUESTION_MS_MAX: u32 = 60_000;
 
-/// The second way to ask. Without matching of patterns, z3 takes only those values for a quantifier that a model needs.
+/// The option for a second try at an undecided query. Without pattern matching, z3 instantiates a quantifier
+/// only with the values that a model needs.
 const WITHOUT_PATTERNS: &str = "smt.ematching=false";
 
-/// Why there is no result.
+/// Why z3 has given no result.
 #[derive(Debug, thiserror::Error)]
 pub enum ProofError {
-    /// It is not in `PATH`.
+    /// z3 is not in `PATH`.
     #[error("z3 is not installed. `apt install z3`, `brew install z3` or `pip install z3-solver` has it")]
     NoZ3,
-    /// It has not answered, or not as it should.
+    /// z3 has not answered, or its answer is malformed.
     #[error("z3 has failed: {0}")]
     Failed(String),
     /// This version of z3 has given up on a question about a small world.
@@ -24,12 +25,12 @@ pub enum ProofError {
     Undecided(String),
 }
 
-/// Whether z3 is there. If not, there is no proof.
+/// Whether z3 is installed. The proof cannot run without it.
 pub fn is_installed() -> bool {
     !matches!(run(""), Err(ProofError::NoZ3))
 }
 
-/// How z3 calls itself, as in `Z3 version 4.8.12 - 64 bit`.
+/// The version that z3 reports, such as `Z3 version 4.8.12 - 64 bit`.
 pub(super) fn version() -> String {
     let output = Command::new("z3").arg("--version").stdin(Stdio::null()).output();
     let printed = output.map(|output| String::from_utf8_lossy(&output.stdout).into_owned());
@@ -60,7 +61,7 @@ fn run_with(options: &[&str], script: &str) -> Result<Vec<String>, ProofError> {
         .map_err(failed)?;
     let mut input = z3.stdin.take().expect("it is a pipe");
     let output = thread::scope(|scope| {
-        // If z3 does not read it all, answers are missing.
+        // A write error needs no handling: if z3 does not read the whole script, answers will be missing.
         scope.spawn(move || input.write_all(script.as_bytes()));
         z3.wait_with_output()
     });
@@ -71,7 +72,7 @@ fn run_with(options: &[&str], script: &str) -> Result<Vec<String>, ProofError> {
         .collect())
 }
 
-/// Whether each of `questions` can be true together with `assumptions`, which z3 reads once.
+/// Whether each of `questions` is satisfiable together with `assumptions`, which z3 reads only once.
 pub(super) fn are_possible(assumptions: &str, questions: &[String]) -> Result<Vec<bool>, ProofError> {
     let asked = questions
         .iter()
@@ -82,7 +83,8 @@ pub(super) fn are_possible(assumptions: &str, questions: &[String]) -> Result<Ve
     known.ok_or_else(|| ProofError::Undecided(version()))
 }
 
-/// Whether each of `questions` can be true. Each is a whole script. `None` where z3 does not find out in either way.
+/// Whether each of `questions`, which are whole scripts, is satisfiable. An answer is `None` if z3 cannot
+/// decide it, with or without pattern matching.
 pub(super) fn decide(questions: &[String]) -> Result<Vec<Option<bool>>, ProofError> {
     let mut all = answers(&[], &questions.concat(), questions.len())?;
     for (answer, question) in all
@@ -95,8 +97,8 @@ pub(super) fn decide(questions: &[String]) -> Result<Vec<Option<bool>>, ProofErr
     Ok(all)
 }
 
-/// What z3 says to a script with so many `questions`. Anything but yes, no or "unknown" is an error: after a question that it
-/// has not understood, its answers would be about something else.
+/// Runs a script with `questions` queries, and returns z3's answers. Any output but `sat`, `unsat` or
+/// `unknown` is an error: once z3 has misread a query, its answers would be about something else.
 fn answers(options: &[&str], script: &str, questions: usize) -> Result<Vec<Option<bool>>, ProofError> {
     let answer = |line: String| match line.as_str() {
         "sat" => Ok(Some(true)),
@@ -118,7 +120,7 @@ fn answers(options: &[&str], script: &str, questions: usize) -> Result<Vec<Optio
 /// Whether a test can use z3.
 ///
 /// # Panics
-/// If it cannot, and `KATAKV_Z3` is `required`.
+/// If z3 is not installed, and `KATAKV_Z3` is `required`.
 #[expect(clippy::print_stderr, reason = "a test that does nothing has to say so")]
 pub fn is_there_for_tests() -> bool {
     if !is_installed() {

@@ -1,4 +1,5 @@
-//! Which actions a step is. This file only proposes them: the protocol says whether they are allowed.
+//! Maps a step of the code to actions of the abstract protocol. This file only proposes the actions, and the
+//! protocol's conditions decide whether they are allowed.
 
 use super::claims::{Claims, offered_by};
 use super::evaluate::{Evaluator, Value};
@@ -79,7 +80,8 @@ impl<'a> Step<'a> {
         own.expect("a node has it").1
     }
 
-    /// Fails unless the fact is known. `does` is what claims it.
+    /// Fails unless the node knows the fact. `does` describes, for the error, what the replica does that
+    /// claims the fact.
     pub(super) fn claim(&self, does: impl std::fmt::Display, fact: &str, arguments: &[Value]) -> Followed {
         match self.node.knows(fact, arguments) {
             true => Ok(()),
@@ -90,8 +92,9 @@ impl<'a> Step<'a> {
         }
     }
 
-    /// A quorum of `group` of which the fact is known. If there is none, the node itself first does what makes it true. If
-    /// that is not enough, these are all members, and the action says what is missing.
+    /// Finds a quorum of `group` for whose members the fact is known. If there is none, calls `own`, in which
+    /// the node makes the fact true of itself. If that is not enough, returns all members, so that the
+    /// caller's action reports what is missing.
     pub(super) fn quorum(
         &mut self,
         group: Group,
@@ -112,7 +115,7 @@ impl<'a> Step<'a> {
         ))
     }
 
-    /// It gives up its role, and the vote that it holds.
+    /// Makes the node give up its role, and the vote that it holds back until a sync.
     pub(super) fn stop(&mut self) -> Followed {
         self.node.take("retire", &[])?;
         self.node.take("release", &[])
@@ -126,7 +129,8 @@ impl<'a> Step<'a> {
     }
 
     fn change_epoch(&mut self) -> Followed {
-        let (before, after) = (self.before, self.after);
+        let before = self.before;
+        let after = self.after;
         let is_elected = before.votes.is_some() && after.leadership.is_some();
         let gives_up = before.leadership.is_some() && after.leadership.is_none()
             || before.votes.is_some() && after.votes.is_none() && !is_elected;
@@ -145,7 +149,8 @@ impl<'a> Step<'a> {
     }
 
     fn campaign(&mut self) -> Followed {
-        let (id, epoch) = (Value::from(self.after.id), Value::from(self.after.epoch));
+        let id = Value::from(self.after.id);
+        let epoch = Value::from(self.after.epoch);
         if self
             .sent()
             .any(|(_, message)| matches!(message, Message::RequestVote { .. }))
@@ -159,7 +164,8 @@ impl<'a> Step<'a> {
             .iter()
             .flatten()
             .any(|voter| *voter == self.after.id);
-        let (log, group) = (self.before.log.last().into(), self.before.group);
+        let log = self.before.log.last().into();
+        let group = self.before.group;
         if (is_elected || counts_itself) && !self.node.knows("voted", &[id, epoch, id, log]) {
             self.node.take("request", &[])?;
             self.node.take("favour", &[id, log])?;
@@ -174,7 +180,8 @@ impl<'a> Step<'a> {
     }
 
     fn change_log(&mut self) -> Followed {
-        let (old, new) = (&self.before.log, &self.after.log);
+        let old = &self.before.log;
+        let new = &self.after.log;
         if old == new || self.is_removed() {
             return Ok(());
         }
@@ -201,9 +208,11 @@ impl<'a> Step<'a> {
         )
     }
 
-    /// A leader counts copies before it appends anything.
+    /// Takes the action `commit` if a leader has committed more. It comes before the log changes, because a
+    /// leader counts copies before it appends anything.
     fn commit(&mut self) -> Followed {
-        let (after, group) = (self.after, self.before.group);
+        let after = self.after;
+        let group = self.before.group;
         let commit = after.entry(after.commit).into();
         let is_new = self.own("commit") != after.own("commit") || !self.node.knows("committed", &[commit]);
         if after.leadership.is_some() && is_new {
@@ -214,9 +223,11 @@ impl<'a> Step<'a> {
         Ok(())
     }
 
-    /// Each message claims what `claims.rs` takes from it.
+    /// Checks that the node knows every fact that its sent messages claim. `claims.rs` assumes those facts at
+    /// the receiver.
     fn send(&mut self) -> Followed {
-        let (after, id) = (self.after, Value::from(self.after.id));
+        let after = self.after;
+        let id = Value::from(self.after.id);
         for (to, message) in self.sent() {
             let (does, epoch) = (format_args!("sends “{message}”"), Value::from(message.epoch()));
             match message {
@@ -255,7 +266,7 @@ impl<'a> Step<'a> {
                     self.node.take("acknowledge", &[entry])?;
                     self.claim(does, "acknowledged", &[id, epoch, entry])?;
                 }
-                // Round 0 only shows that a follower is there.
+                // Round 0 is only a ping, so it claims nothing.
                 Message::Confirm {
                     epoch,
                     round: round @ 1..,
@@ -289,7 +300,8 @@ impl<'a> Step<'a> {
             .ok_or_else(|| format!("{does}, and has no entry at {index}"))
     }
 
-    /// It holds or sends a vote, which may name a log.
+    /// Takes the action `favour`, if needed, for a vote that the replica holds back or sends. `named` is the
+    /// end of the log that the vote names, if any.
     fn favour(&mut self, candidate: NodeId, named: Option<EntryId>) -> Followed {
         let favoured = named.map(|log| [self.after.id.into(), log.into()]);
         let is_old = self.own("favours") == candidate.into()
@@ -305,10 +317,13 @@ impl<'a> Step<'a> {
         favoured.map_or(Ok(()), |it| self.claim("votes", "favoured", &it))
     }
 
-    /// The replica claims what `claims.rs` takes from it, and has what the actions have led to.
+    /// Checks the replica after the step. The node must know every fact that `claims.rs` will assume of this
+    /// state, and the state must equal the result of the actions.
     fn keep(&mut self) -> Followed {
-        let (after, does) = (self.after, "goes on");
-        let (id, epoch) = (Value::from(after.id), Value::from(after.epoch));
+        let after = self.after;
+        let does = "goes on";
+        let id = Value::from(after.id);
+        let epoch = Value::from(after.epoch);
         for (candidate, named) in &after.favours {
             self.favour(*candidate, *named)?;
         }

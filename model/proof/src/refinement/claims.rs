@@ -1,6 +1,8 @@
-//! What is known before a step: the facts that the replica, its records and the message that it gets claim.
+//! The facts that are known before a step: those that the replica, its records and the received message
+//! claim.
 //!
-//! `actions.rs` demands the same of the replica afterwards, and of each message that it sends.
+//! `actions.rs` checks that these facts are justified for the replica after the step, and for each message
+//! that it sends.
 
 use super::evaluate::Value;
 use super::view::{View, has};
@@ -16,16 +18,18 @@ pub(super) struct Claims<'a> {
     pub(super) promotion: Option<EntryId>,
 }
 
-/// What the record that is being synced claims, in its epoch.
+/// What the record that is being synced claims. Each variant has the record's epoch.
 #[derive(Clone, Copy)]
 pub(super) enum Synced {
-    /// The log that ends here is offered.
+    /// The leader of the epoch has offered the log that ends with this entry.
     Log(Epoch, EntryId),
-    /// This entry is settled. If the record has a new vote, that is for the leader.
+    /// This promotion entry is settled in the epoch. If the record has a new vote, that vote is for the
+    /// epoch's leader.
     Promotion(Epoch, EntryId, Option<NodeId>),
 }
 
-/// The log up to `after`, and then `entries`. `None` if they do not follow each other.
+/// `log` up to `after`, followed by `entries`. `None` if an entry skips an index, or goes back to an earlier
+/// epoch.
 pub(super) fn continued(
     log: &EpochHistory,
     after: Index,
@@ -39,7 +43,8 @@ pub(super) fn continued(
     Some(log)
 }
 
-/// The log that an append or a snapshot offers to a replica with `log`. `None` if that lacks what is before the append.
+/// The log that an append or a snapshot offers to a replica with `log`. `None` for other messages, and if
+/// `log` lacks the append's `prev`.
 pub(super) fn offered_by(message: &Message, log: &EpochHistory) -> Option<EpochHistory> {
     match message {
         Message::Append { prev, entries, .. } if has(log, *prev) => {
@@ -129,7 +134,8 @@ impl<'a> Claims<'a> {
         let Some((from, message)) = self.message else {
             return false;
         };
-        let (sender, epoch) = (Node(Some(from)), message.epoch());
+        let sender = Node(Some(from));
+        let epoch = message.epoch();
         let is_offered = |entry| self.offered.as_ref().is_some_and(|log| has(log, entry));
         match (fact, arguments, message) {
             ("requested", _, Message::RequestVote { last, .. }) => {
@@ -138,7 +144,8 @@ impl<'a> Claims<'a> {
             ("voted", _, Message::VoteFor { last, .. }) => {
                 arguments == [sender, Epoch(epoch), self.replica.id.into(), Entry(*last)]
             }
-            // By a promise of the protocol, if the candidate has never forgotten. `outside.rs` has the other case.
+            // A `Vote` names no log. By a promise of the protocol, it is for the candidate's current log, if
+            // the candidate was never rebuilt. `outside.rs` handles the other case.
             ("voted", _, Message::Vote { .. }) => {
                 self.replica.votes.is_some()
                     && epoch == self.replica.epoch

@@ -1,7 +1,8 @@
-//! The formulas of the protocol, on what one replica knows.
+//! Evaluates the formulas of the protocol on what one replica knows.
 //!
-//! A formula is true, false or unknown. A fact that is not known to be true is unknown, and so are ghosts, what other nodes
-//! have, and the ancestors of an entry that no log here has. So what is true here is true in the whole system.
+//! A formula is true, false or unknown. A fact that is not known to be true is unknown. So are ghosts, the
+//! state of other nodes, and the ancestors of an entry that no log here has. A formula that is true here is
+//! therefore true in the whole system.
 
 use super::claims::Claims;
 use super::groups::{Group, Nodes};
@@ -16,7 +17,7 @@ use std::fmt;
 pub(super) enum Value {
     Bool(bool),
     Node(Option<NodeId>),
-    /// With the entry of its group.
+    /// The entry of a group, and members that form a quorum of that group.
     Quorum(EntryId, Nodes),
     Epoch(Epoch),
     Entry(EntryId),
@@ -58,26 +59,27 @@ impl fmt::Display for Value {
     }
 }
 
-/// The values of variables, and of what the node has, by the place of the symbol.
+/// The values of an action's variables, and of the node's own fields. `own` is indexed like the protocol's
+/// symbols.
 #[derive(Clone, Default)]
 struct Frame {
     variables: Vec<(Variable, Value)>,
     own: Vec<Option<Value>>,
-    /// How many actions it has taken.
+    /// How many actions the node had taken before this one.
     taken: usize,
 }
 
 /// One node of the protocol, which takes actions.
 pub(super) struct Evaluator<'a> {
     pub(super) claims: Claims<'a>,
-    /// Paths in the tree of entries.
+    /// The known logs. Each is a path in the tree of entries.
     logs: Vec<&'a EpochHistory>,
-    /// More, which are there only in the middle of the step.
+    /// Further logs, which exist only in the middle of the step.
     pub(super) passing: Vec<EpochHistory>,
     /// The group that was in force before the step, and all that follow it.
     groups: Vec<Group>,
     own: Vec<Option<Value>>,
-    /// The actions so far, each with what was before it.
+    /// The actions so far, each with the values before it.
     taken: Vec<(&'static Action, Frame)>,
 }
 
@@ -97,7 +99,7 @@ impl<'a> Evaluator<'a> {
         }
     }
 
-    /// What the node has now, by name.
+    /// The name and the current value of each of the node's own fields.
     pub(super) fn own(&self) -> impl Iterator<Item = (&'static str, Value)> {
         let symbols = PROTOCOL.symbols.iter().zip(&self.own);
         symbols.filter_map(|(symbol, value)| Some((symbol.name, (*value)?)))
@@ -107,7 +109,7 @@ impl<'a> Evaluator<'a> {
         self.taken.iter().map(|(action, _)| action.name).collect()
     }
 
-    /// The node takes an action. Fails if what that needs is not known to be true.
+    /// Makes the node take an action. Fails if a condition of the action is not known to be true.
     pub(super) fn take(&mut self, name: &str, arguments: &[Value]) -> Result<(), String> {
         let action = PROTOCOL
             .actions
@@ -165,14 +167,16 @@ impl<'a> Evaluator<'a> {
         self.knows_after(&self.taken, fact, arguments)
     }
 
-    /// The same after these actions. A local relation is known only since one of them last took from it.
+    /// Whether a fact is known after the actions `taken`. If one of them removes tuples from a local
+    /// relation, only later additions to that relation count.
     fn knows_after(&self, taken: &[(&Action, Frame)], fact: &str, arguments: &[Value]) -> bool {
         let adds = |(action, frame): &(&Action, Frame)| {
             let mut updates = action.updates.iter();
             let Some(update) = updates.find(|update| PROTOCOL.symbols[update.symbol].name == fact) else {
                 return false;
             };
-            let (mut frame, pairs) = (frame.clone(), update.arguments.iter().zip(arguments));
+            let mut frame = frame.clone();
+            let pairs = update.arguments.iter().zip(arguments);
             frame.variables.extend(
                 pairs
                     .clone()
@@ -194,7 +198,7 @@ impl<'a> Evaluator<'a> {
         }
     }
 
-    /// Whether the formula is true for all members as these variables.
+    /// Whether the formula is true for every assignment of group members to the variables `free`.
     fn holds(&self, formula: &Formula, free: &[Variable], frame: &mut Frame) -> bool {
         let Some((variable, rest)) = free.split_first() else {
             return self.value(&formula.term, frame) == Some(Value::Bool(true));
@@ -232,7 +236,8 @@ impl<'a> Evaluator<'a> {
                 if right == decides { right } else { left.and(right) }
             }
             Term::Binary(operator, sides) => {
-                let (left, right) = (self.value(&sides[0], frame)?, self.value(&sides[1], frame)?);
+                let left = self.value(&sides[0], frame)?;
+                let right = self.value(&sides[1], frame)?;
                 Some(Value::Bool(match (operator, left, right) {
                     (Operator::In(_), Value::Entry(entry), Value::Entry(last)) => self.is_in(entry, last)?,
                     (Operator::In(_), Value::Node(node), Value::Quorum(_, members)) => {
@@ -299,7 +304,7 @@ impl<'a> Evaluator<'a> {
         self.groups_in(last).next()
     }
 
-    /// The root is before itself.
+    /// The group before `group`. For the root, that is the root itself.
     fn before(&self, group: EntryId) -> Option<Group> {
         self.groups_in(group)
             .find(|each| each.entry != group || group == EntryId::ZERO)

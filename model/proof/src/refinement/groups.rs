@@ -1,11 +1,12 @@
-//! Groups and their quorums. The core's own counting is what is checked, so none of it is used here.
+//! Groups and their quorums. This file does not use the core's counting of quorums, because that is the code
+//! under test.
 
 use katakv_core::{Entry, EntryId, Members, NodeId, Payload, REPLICAS};
 
 /// Some members of a group.
 pub(super) type Nodes = [Option<NodeId>; REPLICAS + 1];
 
-/// An entry with members, or the root with the initial members.
+/// A group and the entry that holds it. The initial members have the root as their entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Group {
     pub(super) entry: EntryId,
@@ -23,7 +24,8 @@ impl Group {
         }
     }
 
-    /// The members of which `is_in` holds, if they are a majority of the old group, and in the joint stage of the new one.
+    /// The members for which `is_in` holds, if they are a quorum: a majority of the old group and, in the
+    /// joint stage, of the new one too.
     pub(super) fn quorum(self, is_in: impl Fn(NodeId) -> bool) -> Option<Nodes> {
         let mut chosen = self.members.all().filter(|node| is_in(*node));
         let nodes: Nodes = std::array::from_fn(|_| chosen.next());
@@ -46,7 +48,7 @@ impl Group {
         })
     }
 
-    /// Whether each of its quorums meets each quorum of `other`.
+    /// Whether each quorum of this group intersects each quorum of `other`.
     pub(super) fn overlaps(self, other: Group) -> bool {
         self.quorums()
             .all(|nodes| other.quorum(|node| !nodes.contains(&Some(node))).is_none())

@@ -1,21 +1,22 @@
-//! Whether a step of a replica is some actions of the proved protocol, or none.
+//! The refinement check: whether a step of a replica equals a sequence of actions of the proved protocol,
+//! which may be empty.
 //!
-//! The check needs no other replica and no history. The protocol's state is what each node has, and facts that stay
-//! true. A replica and a message each *claim* facts: a candidate's list of votes claims `voted`, an append claims
-//! `offered`. By induction, all that is claimed before a step is true. The step *refines* the protocol if there are
-//! actions such that
+//! The check needs no other replica and no history. The protocol's state consists of each node's fields, and
+//! of facts that stay true. A replica and a message each *claim* facts: a candidate's list of votes claims
+//! `voted`, and an append claims `offered`. By induction, all that is claimed before a step is true. The step
+//! *refines* the protocol if there are actions such that
 //!
 //! 1. what each action needs follows from those claims, and from the actions before it;
-//! 2. they lead from what the replica had to what it has;
+//! 2. the actions lead from the replica's old state to its new one;
 //! 3. all that the replica, its messages and its replies claim afterwards follows, too.
 //!
 //! | file | what it holds |
 //! |---|---|
-//! | `view.rs` | a replica, as the protocol has it |
+//! | `view.rs` | the abstract state of a replica |
 //! | `claims.rs` | what a replica and the message that it gets claim |
 //! | `groups.rs` | what a quorum is |
 //! | `evaluate.rs` | the formulas of the protocol on these values |
-//! | `actions.rs` | which actions a step is |
+//! | `actions.rs` | maps a step to actions |
 //! | `disk.rs`, `replies.rs` | the same for its records and rebuilds, and for its replies to clients |
 //! | `outside.rs` | the steps that the proof does not cover |
 //! | `words.rs` | actions and conditions in plain words |
@@ -39,10 +40,11 @@ use katakv_core::Effect;
 /// The name of the property that every step refines the protocol.
 pub const NAME: &str = "steps refine the proved protocol";
 
-/// Checks the step from `before` to `after`. Returns the names of its actions: none, if the proof does not cover it.
+/// Checks the step from `before` to `after`. Returns the names of its actions, or an empty list if the proof
+/// does not cover the step.
 ///
 /// # Errors
-/// How it leaves the protocol: a sentence without its full stop.
+/// Why the protocol does not allow the step, as a sentence without its full stop.
 pub fn check(
     before: &View,
     cause: Cause<'_>,
@@ -52,10 +54,12 @@ pub fn check(
     check_if_covered(before, cause, after, effects).unwrap_or(Ok(Vec::new()))
 }
 
-/// The actions of a step, or how it leaves the protocol. `None` if the proof does not cover it: it must not count as refined.
+/// The actions of a step, or why the protocol does not allow it. `None` if the proof does not cover the step,
+/// which then must not count as refined.
 pub type Checked = Option<Result<Vec<&'static str>, String>>;
 
-/// As [`check`], for a caller that counts.
+/// Like [`check`], but returns `None` if the proof does not cover the step, so that the caller can count such
+/// steps.
 pub fn check_if_covered(before: &View, cause: Cause<'_>, after: &View, effects: &[Effect]) -> Checked {
     if outside::has_no_action(before, cause, after, effects) {
         return None;
@@ -66,7 +70,7 @@ pub fn check_if_covered(before: &View, cause: Cause<'_>, after: &View, effects: 
     }
 }
 
-/// The same for a replica that loses its disk, and is rebuilt.
+/// Like [`check_if_covered`], for a replica that loses its disk and begins a rebuild.
 pub fn check_rebuild(before: &View, after: &View, effects: &[Effect]) -> Checked {
     let cause = Cause {
         input: None,

@@ -1,16 +1,18 @@
-//! The steps of the code that the proof does not cover. They are told by what happens, never by a check that fails.
+//! The steps of the code that the proof does not cover. They are recognised by what happens in them, and
+//! never by a failed check.
 
 use super::view::{Cause, View};
 use katakv_core::{Effect, Input, Message};
 
-/// The protocol has no action for this step.
+/// Whether the protocol has no action for this step.
 pub(super) fn has_no_action(before: &View, cause: Cause<'_>, after: &View, effects: &[Effect]) -> bool {
-    // So old an epoch history no longer says where the log is in the tree.
+    // A log that has forgotten its oldest epochs can no longer be located in the tree of entries.
     before.has_forgotten || after.has_forgotten || counts_by_its_store(before, cause, after, effects)
 }
 
-/// With `recall_attempts = 0`, a learner that has applied its promotion restarts as a voter, although the record of that was
-/// lost. It acknowledges without that record, and its vote is not spent.
+/// Whether the replica acts as a voter only because its store has applied its promotion. With
+/// `recall_attempts = 0`, such a learner restarts as a voter, although the record of the change was lost. It
+/// acknowledges without that record, and its vote is not spent.
 fn counts_by_its_store(before: &View, cause: Cause<'_>, after: &View, effects: &[Effect]) -> bool {
     let acknowledges = |effect: &Effect| {
         matches!(
@@ -30,8 +32,8 @@ fn counts_by_its_store(before: &View, cause: Cause<'_>, after: &View, effects: &
         || before.is_promoted_by_store && recorded.is_some_and(|hard| hard.vote.is_none())
 }
 
-/// A rebuilt candidate gets a vote that names no log. It may have asked for that before its rebuild, so what
-/// the vote claims is only assumed.
+/// Whether a rebuilt candidate gets a vote that names no log. The candidate may have asked for that vote
+/// before its rebuild, so what the vote claims is only assumed.
 pub(super) fn trusts_a_vote(before: &View, cause: Cause<'_>) -> bool {
     before.votes.is_some()
         && !before.was_never_rebuilt

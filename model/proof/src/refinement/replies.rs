@@ -1,4 +1,4 @@
-//! What clients are told, as facts and actions of the protocol.
+//! Maps the replies to clients to facts and actions of the protocol.
 
 use super::actions::{Followed, Step, ensure};
 use super::evaluate::Value;
@@ -22,7 +22,8 @@ impl<'a> Step<'a> {
         })
     }
 
-    /// A linearizable read that is not refused needs a round that begins now.
+    /// Takes the action `begin` if the step starts a round. Each linearizable read that the leader accepts
+    /// needs a round that begins now.
     pub(super) fn begin_round(&mut self) -> Followed {
         let Some(kept) = &self.after.leadership else {
             return Ok(());
@@ -95,9 +96,10 @@ impl<'a> Step<'a> {
         Ok(())
     }
 
-    /// Each entry of the range is lost. A client chooses its length, so three entries stand for all. The committed entries of an
-    /// epoch are one run: if the range meets that, it does so where it is nearest to the end of the run. And if any entry of
-    /// the range may follow the commit, the last one may.
+    /// Checks that each entry of the range is lost. A client chooses the range's length, so this checks only
+    /// three entries, which stand for all. The committed entries of an epoch are contiguous: if the range
+    /// overlaps them, it does so at its entry nearest to their end. And if any entry of the range may follow
+    /// the commit, the last one may.
     fn lose(&mut self, LostRange { epoch, first, last }: LostRange) -> Followed {
         let commit = self.after.entry(self.after.commit);
         let end = self.after.log.last_of_epoch(epoch).unwrap_or(first);
@@ -109,7 +111,7 @@ impl<'a> Step<'a> {
         [first, nearest, last].into_iter().try_for_each(lose)
     }
 
-    /// Such a write need not be committed.
+    /// Whether the request is at level `leader`, and so may be acknowledged before it is committed.
     fn is_at_level_leader(&self, request: RequestId, body: Option<&RequestBody>) -> bool {
         match body {
             Some(
@@ -126,7 +128,7 @@ impl<'a> Step<'a> {
         }
     }
 
-    /// A linearizable read is answered from the state of `at`.
+    /// Takes the action `answer` for a linearizable read that is answered from the state at `at`.
     fn answer(&mut self, request: RequestId, at: EntryId) -> Followed {
         let mut reads = self.before.leadership.iter().flat_map(|kept| &kept.reads);
         let waited: Option<&(RequestId, u64, Index)> = reads.find(|(each, ..)| *each == request);

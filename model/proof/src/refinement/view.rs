@@ -1,4 +1,4 @@
-//! A replica, as the protocol has it.
+//! The abstract state of a replica, in the terms of the proved protocol.
 
 use super::evaluate::Value;
 use super::groups::Group;
@@ -7,12 +7,12 @@ use katakv_core::{
     Message, Node, NodeId, Payload, Record, Recovery, RequestId, Role, Store,
 };
 
-/// What happens to a replica.
+/// The cause of a replica's step.
 #[derive(Clone, Copy, Debug)]
 pub struct Cause<'a> {
-    /// What it gets. Without an input it crashes and restarts.
+    /// The replica's input. `None` means that it crashes and restarts.
     pub input: Option<&'a Input>,
-    /// The records that reach its disk before that.
+    /// The records that reach the replica's disk before the input or the crash.
     pub synced: &'a [Record],
 }
 
@@ -26,39 +26,41 @@ pub struct View {
     pub(super) was_never_rebuilt: bool,
     /// The group in force.
     pub(super) group: Group,
-    /// Of a learner: the entries after its commit that are promotions, each with its rebuild id.
+    /// A learner's uncommitted promotion entries, each with its rebuild id. Empty for a voter.
     pub(super) promotions: Vec<(EntryId, u64)>,
     pub(super) log: EpochHistory,
     pub(super) has_forgotten: bool,
     pub(super) commit: Index,
     pub(super) applied: EntryId,
-    /// Who has voted for it, if it campaigns.
+    /// The nodes that have voted for the replica. `None` unless it is a candidate.
     pub(super) votes: Option<Vec<NodeId>>,
     pub(super) leadership: Option<Leadership>,
-    /// The votes that are held: for whom, and for which log if they name one.
+    /// The votes that wait for a sync: each one's candidate, and the end of the log that it names, if any.
     pub(super) favours: Vec<(NodeId, Option<EntryId>)>,
-    /// The highest acknowledgement that is held.
+    /// The highest acknowledgement that waits for a sync.
     pub(super) held: Option<Index>,
     pub(super) disk: HardState,
     pub(super) disk_log: EpochHistory,
-    /// The promotions on its disk, while the disk has another membership than the memory.
+    /// The promotion entries on the replica's disk. Empty unless the disk has another membership than the
+    /// memory.
     pub(super) disk_promotions: Vec<(EntryId, u64)>,
-    /// Its disk is that of a learner, and yet it would restart as a voter.
+    /// Whether the replica would restart as a voter although its disk says learner, because its store has
+    /// applied the promotion.
     pub(super) is_promoted_by_store: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Leadership {
-    /// Each follower, how far it has the log, and the last round that it has confirmed.
+    /// Each follower, its matched index, and the last round that it has confirmed.
     pub(super) followers: Vec<(NodeId, Index, u64)>,
     pub(super) round: u64,
     /// The linearizable reads that wait, with their round and their read index.
     pub(super) reads: Vec<(RequestId, u64, Index)>,
-    /// The writes that wait for no other disk.
+    /// The pending writes at level `leader`, which wait for no other disk.
     pub(super) at_level_leader: Vec<RequestId>,
 }
 
-/// The entry at `index`, or the last one.
+/// The id of the entry at `index`, or of the last entry if the log has none at `index`.
 pub(super) fn entry_at(log: &EpochHistory, index: Index) -> EntryId {
     log.epoch_at(index)
         .map_or(log.last(), |epoch| EntryId::new(epoch, index))
@@ -68,7 +70,7 @@ pub(super) fn has(log: &EpochHistory, entry: EntryId) -> bool {
     log.epoch_at(entry.index) == Some(entry.epoch)
 }
 
-/// The promotions among them, each with its rebuild id.
+/// The promotions among `entries`, each with its rebuild id.
 pub(super) fn promotions(entries: &[Entry]) -> impl Iterator<Item = (EntryId, u64)> {
     entries.iter().filter_map(|entry| match entry.payload {
         Payload::Promote { rebuild_id } => Some((entry.id, rebuild_id)),
@@ -76,7 +78,7 @@ pub(super) fn promotions(entries: &[Entry]) -> impl Iterator<Item = (EntryId, u6
     })
 }
 
-/// If the message is a vote: for whom, and for which log if it names one.
+/// If the message is a vote, returns its candidate, and the end of the log that it names, if any.
 pub(super) fn vote((to, message): (NodeId, &Message)) -> Option<(NodeId, Option<EntryId>)> {
     match message {
         Message::Vote { .. } => Some((to, None)),
@@ -85,14 +87,14 @@ pub(super) fn vote((to, message): (NodeId, &Message)) -> Option<(NodeId, Option<
     }
 }
 
-/// The group in force. To search a log at each step would take too long, so only that of a candidate is searched. A leader
-/// claims its group, and each of its steps has to justify that.
+/// The group in force. Only a candidate's log is searched for it, because a search at every step would take
+/// too long. A leader claims its group, and each of its steps must justify that claim.
 fn group<S>(node: &Node<MemLog, S>, log: &EpochHistory) -> Group {
     let of = |group: &katakv_core::Group| Group {
         entry: entry_at(log, group.at),
         members: group.members,
     };
-    // The empty log of a removed replica begins with a group that is none of its entries.
+    // Ignore a group beyond the end of the log. The empty log of a removed replica has such a group.
     let found = match node.role() {
         Role::Candidate { .. } => node.log().all().iter().rev().find_map(Group::of).or_else(|| {
             let base = node.log().epoch_history(node.log().compacted().index);
@@ -110,15 +112,18 @@ fn group<S>(node: &Node<MemLog, S>, log: &EpochHistory) -> Group {
 }
 
 impl View {
-    /// Of a replica whose synced records are `disk`.
+    /// The view of a replica whose synced records are `disk`.
     pub fn of<S: Store>(node: &Node<MemLog, S>, disk: &Recovery<MemLog>) -> View {
         let whole = |log: &MemLog| log.epoch_history(log.last().index).with_group(None);
         let (on_disk, disk_log) = disk.state();
-        let (mut votes, mut leadership, mut held) = (None, None, None);
+        let mut votes = None;
+        let mut leadership = None;
+        let mut held = None;
         match node.role() {
             Role::Candidate { votes: given } => votes = Some(given.clone()),
             Role::Leader(kept) => {
-                let (reads, writes) = (kept.reads.waiting.iter(), kept.pending.iter());
+                let reads = kept.reads.waiting.iter();
+                let writes = kept.pending.iter();
                 let at_level_leader = writes.filter(|write| write.level == AckLevel::Leader);
                 let followers = node.followers();
                 leadership = Some(Leadership {
@@ -137,7 +142,9 @@ impl View {
                 held = held.max(Some(*matched));
             }
         }
-        let (log, membership, entries) = (whole(node.log()), node.membership(), node.log().all());
+        let log = whole(node.log());
+        let membership = node.membership();
+        let entries = node.log().all();
         let awaited = match membership.is_voter() {
             true => &[],
             false => &entries[entries.partition_point(|entry| entry.id.index <= node.commit())..],
@@ -186,12 +193,12 @@ impl View {
         entry_at(&self.log, index)
     }
 
-    /// A round of its epoch.
+    /// The round with this number in the replica's epoch. Round 0 stands for `never`.
     pub(super) fn round(&self, number: u64) -> Value {
         Value::Round(if number == 0 { Epoch::ZERO } else { self.epoch }, number)
     }
 
-    /// What the protocol calls `a.NAME`.
+    /// The value of the field `name`, which the protocol writes as `a.NAME`.
     pub(super) fn own(&self, name: &str) -> Value {
         let leadership = self.leadership.as_ref();
         match name {

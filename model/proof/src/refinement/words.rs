@@ -1,4 +1,5 @@
-//! The actions and the conditions of the proved protocol in plain words, for a step that leaves it.
+//! Plain words for the actions and conditions of the proved protocol, to explain why a step fails the
+//! refinement check.
 
 use super::evaluate::Value;
 use crate::PROTOCOL;
@@ -35,7 +36,7 @@ const ACTIONS: [(&str, &str); 27] = [
     ("answer", "answers a linearizable read as of {3}"),
 ];
 
-/// What a replica has.
+/// The words for each of a replica's own fields.
 const OWN: [(&str, &str); 13] = [
     ("epoch", "its epoch"),
     ("log", "its last entry"),
@@ -52,7 +53,7 @@ const OWN: [(&str, &str); 13] = [
     ("disk_learns", "it is a learner on its synced disk"),
 ];
 
-/// The other symbols that are true or false. `{0}` is the first argument.
+/// The words for the relations. `{0}` is the first argument.
 const RELATIONS: [(&str, &str); 16] = [
     ("child", "{1} is the entry after {0}"),
     ("group", "{0} is a change of the members"),
@@ -81,7 +82,7 @@ const RELATIONS: [(&str, &str); 16] = [
     ("confirmed", "{0} has confirmed {1}"),
 ];
 
-/// The other symbols that have a value.
+/// The words for the functions and constants.
 const FUNCTIONS: [(&str, &str); 6] = [
     ("root", "the start of the log"),
     ("nobody", "nobody"),
@@ -91,7 +92,7 @@ const FUNCTIONS: [(&str, &str); 6] = [
     ("group", "the entry that makes {0} a quorum"),
 ];
 
-/// A name that has no words stands for itself.
+/// The words of `table` for `name`, with the arguments filled in. A name that the table lacks is only quoted.
 fn filled(table: &[(&str, &str)], name: &str, arguments: &[impl ToString]) -> String {
     let found = table.iter().find(|(known, _)| *known == name);
     let mut text = found.map_or(format!("`{name}`"), |(_, words)| (*words).to_owned());
@@ -101,7 +102,7 @@ fn filled(table: &[(&str, &str)], name: &str, arguments: &[impl ToString]) -> St
     text
 }
 
-/// Words that follow the name of the replica, which is the first of `arguments`.
+/// Describes an action, in words that can follow the replica's name. The replica is the first of `arguments`.
 pub(super) fn action(name: &str, arguments: &[Value]) -> String {
     filled(&ACTIONS, name, arguments)
 }
@@ -110,7 +111,7 @@ pub(super) fn fact(name: &str, arguments: &[Value]) -> String {
     filled(&RELATIONS, name, arguments)
 }
 
-/// The statement that what a replica has as `name` is `value`.
+/// The statement that the replica's field `name` has `value`.
 pub(super) fn own(name: &str, value: Value) -> String {
     let words = filled(&OWN, name, &[value]);
     match value {
@@ -127,7 +128,7 @@ fn negated(statement: &str) -> String {
     }
 }
 
-/// A condition or a part of one, with the values that are known.
+/// Describes a condition or a part of one, with the values that are known.
 pub(super) fn term(whole: &Term, value: &dyn Fn(&Term) -> Option<Value>) -> String {
     let words = |part: &Term| term(part, value);
     match whole {
@@ -160,7 +161,8 @@ pub(super) fn term(whole: &Term, value: &dyn Fn(&Term) -> Option<Value>) -> Stri
                 _ => &FUNCTIONS,
             };
             let text = filled(table, symbol.name, &Vec::from_iter(arguments.iter().map(words)));
-            // An entry and a round show their epoch.
+            // Add the value only where it says something new. An entry or a round already shows its epoch,
+            // for example.
             let is_news = symbol.kind == Kind::Own && symbol.sort != Sort::Bool || symbol.name == "before";
             match value(whole).filter(|_| is_news) {
                 Some(known) => format!("{text} ({known})"),
