@@ -1,5 +1,5 @@
-//! Mutants: wrong protocols. Each breaks one thing, and a property must catch it. So each property is known
-//! to be needed, and each decision of the protocol to be checked.
+//! Mutants: the protocol with one deliberate bug, which a property must catch. They show that each property
+//! is needed, and that each decision of the protocol is checked.
 //!
 //! - `mutation.rs`: what a mutant can break: a decision of the core, or what is around it
 //! - `guarantees.rs`: which of the three guarantees must catch each mutant
@@ -29,25 +29,26 @@ use katakv_model_actors::DynRules;
 
 /// A wrong protocol.
 pub struct Mutant {
-    /// Its name on the command line.
+    /// The mutant's name on the command line.
     pub name: &'static str,
-    /// What it does wrong.
+    /// What the mutant does wrong.
     pub description: &'static str,
-    /// Where the right way comes from, or who got it wrong.
+    /// The source of the correct rule, or a system that had this bug.
     pub source: &'static str,
-    /// The scope in which it is searched.
+    /// The scope in which the mutant is searched.
     pub scope: &'static str,
-    /// How it changes the protocol.
+    /// How the mutant changes the protocol.
     pub rules: &'static DynRules,
-    /// What must catch it.
+    /// The check that must catch the mutant.
     pub caught_by: CaughtBy,
 }
 
 /// What catches a mutant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CaughtBy {
-    /// Properties that it violates in this scope. The last state of the shortest counterexample violates the
-    /// first of them. Or one liveness property, whose counterexample ends in a cycle.
+    /// The properties that the mutant violates in its scope. The last state of the shortest counterexample
+    /// violates the first of them. The list may instead have one liveness property, whose counterexample ends
+    /// in a cycle.
     Properties(&'static [&'static str]),
     /// A witness that occurs in no state of the scope: the mutant is safe, but something never happens.
     Witness(&'static str),
@@ -213,7 +214,7 @@ pub const ALL: &[Mutant] = &[
     liveness::NEWCOMER_ASKED_ONCE,
 ];
 
-/// The mutant called `name`, in any case.
+/// The mutant called `name`, ignoring case.
 pub fn find(name: &str) -> Option<&'static Mutant> {
     ALL.iter().find(|mutant| mutant.name.eq_ignore_ascii_case(name))
 }

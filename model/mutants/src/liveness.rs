@@ -1,4 +1,5 @@
-//! Mutants that are safe, and can recover from every state. But in a fair run, something never happens.
+//! Mutants that violate only liveness. They are safe and can recover from every state, but some fair run
+//! never reaches a goal.
 
 use crate::mutation::{MemNode, Mutation};
 use crate::{CaughtBy, Mutant};

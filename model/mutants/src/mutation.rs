@@ -6,7 +6,7 @@ use katakv_core::{
 };
 pub(crate) use katakv_model_actors::{MemNode, Mutation};
 
-/// An input that changes nothing: a mutant puts it in the place of one that it suppresses.
+/// An input that changes nothing. A mutant suppresses an input by replacing it with this one.
 pub(super) const NOTHING: Input = Input::Resume;
 
 /// The records among the effects.
@@ -60,19 +60,19 @@ pub(super) fn acknowledge(
     }
 }
 
-/// The store with other data.
+/// A copy of `store` whose data `edit` has changed.
 pub(super) fn with_data(store: &MemStore, edit: impl FnOnce(&mut StoreData)) -> MemStore {
     let mut data = store.contents().clone();
     edit(&mut data);
     MemStore::new(store.applied(), data, store.in_quarantine().to_vec())
 }
 
-/// The store with another quarantine.
+/// A copy of `store` with another quarantine.
 pub(super) fn with_quarantine(store: &MemStore, quarantine: Vec<Entry>) -> MemStore {
     MemStore::new(store.applied(), store.contents().clone(), quarantine)
 }
 
-/// The store whose client table lacks these results.
+/// A copy of `store` whose client table lacks the results that `is_forgotten` selects.
 pub(super) fn without_results(
     store: &MemStore,
     is_forgotten: fn(&ClientRecord, u64, &WriteResult) -> bool,

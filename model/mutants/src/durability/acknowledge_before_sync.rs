@@ -1,4 +1,4 @@
-//! The write is in the log, and the client gets its answer. Then the power fails.
+//! The leader acknowledges a write that is in its log but not synced. A power failure then loses the write.
 
 use crate::mutation::{MemNode, Mutation, acknowledge};
 use crate::{CaughtBy, Mutant};

@@ -1,5 +1,5 @@
-//! The entries are in the follower's log, so it acknowledges them. The leader counts a copy that a power
-//! failure takes back.
+//! A follower acknowledges entries as soon as they are in its log. So the leader counts a copy that a power
+//! failure can erase.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::{Correct, Message, Rules};

@@ -1,4 +1,5 @@
-//! It is perfectly safe, and nothing ever happens.
+//! A replica never learns of its syncs, so it holds its messages for ever. That is safe, but makes no
+//! progress.
 
 use crate::mutation::{MemNode, Mutation, NOTHING};
 use crate::{CaughtBy, Mutant};

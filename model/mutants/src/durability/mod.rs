@@ -1,4 +1,4 @@
-//! What must be synced before it counts, and what is kept of truncated entries.
+//! Mutants that count data before it is synced, or fail to keep truncated entries in quarantine.
 
 pub(super) mod acknowledge_before_sync;
 pub(super) mod append_acknowledged_before_sync;

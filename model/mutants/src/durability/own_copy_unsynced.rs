@@ -1,5 +1,5 @@
-//! The leader may write to its disk and replicate in parallel only because its own copy counts when it is
-//! synced.
+//! The leader counts its own copy before it is synced. Writing to disk and replicating in parallel is safe
+//! only if that copy counts after the sync.
 
 use crate::mutation::{MemNode, Mutation, acknowledge};
 use crate::{CaughtBy, Mutant};

@@ -1,4 +1,5 @@
-//! The store's own disk may be older than the truncation.
+//! A restarted replica does not recover its quarantine from its log. It must, because the store's own disk
+//! may be older than the truncation.
 
 use crate::mutation::Mutation;
 use crate::{CaughtBy, Mutant};

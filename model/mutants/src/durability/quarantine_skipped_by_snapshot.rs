@@ -1,4 +1,4 @@
-//! A snapshot replaces the log, and nobody keeps what was there.
+//! A snapshot replaces the log, and the replica does not put the removed writes into quarantine.
 
 use crate::mutation::{MemNode, Mutation, with_quarantine};
 use crate::{CaughtBy, Mutant};

@@ -1,4 +1,4 @@
-//! A delete has no value that could be kept.
+//! The quarantine drops deletes, because a delete has no value to keep.
 
 use crate::mutation::{MemNode, Mutation, with_quarantine};
 use crate::{CaughtBy, Mutant};

@@ -1,5 +1,5 @@
-//! The log was durable up to there, but the entries are others now. They are applied before they are synced,
-//! and after a crash the store is ahead of its log.
+//! A follower keeps its durable index when it replaces entries. So it applies the new entries before they are
+//! synced, and after a crash its store is ahead of its log.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::{Index, Rules};

@@ -1,4 +1,4 @@
-//! A leader serves keys that wait for their expiry.
+//! A leader serves keys that are past their deadline, but not yet removed.
 
 use crate::mutation::{MemNode, Mutation};
 use crate::{CaughtBy, Mutant};

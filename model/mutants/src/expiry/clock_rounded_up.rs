@@ -1,4 +1,5 @@
-//! A key was written again. The rounded time is already past its new deadline, so the key expires early.
+//! The leader rounds its clock up. The rounded time is already past the new deadline of a rewritten key, so
+//! the key expires early.
 
 use crate::mutation::{MemNode, Mutation};
 use crate::{CaughtBy, Mutant};

@@ -1,4 +1,4 @@
-//! An off-by-one at the end of the interval.
+//! A replica removes a key one millisecond before its deadline: an off-by-one error.
 
 use crate::mutation::{MemNode, Mutation, with_data};
 use crate::{CaughtBy, Mutant};

@@ -1,4 +1,4 @@
-//! Each tick of the clock appends an entry.
+//! The leader does not wait for its last expiry to be applied, so each tick of the clock appends an entry.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::Rules;

@@ -1,4 +1,4 @@
-//! Keys with a TTL.
+//! Mutants in the expiry of keys with a TTL.
 
 pub(super) mod backlog;
 pub(super) mod clock_rounded_up;

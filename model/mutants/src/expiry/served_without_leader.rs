@@ -1,4 +1,4 @@
-//! A replica that knows no leader serves keys that wait for their expiry.
+//! A replica that knows no leader serves keys that are past their deadline.
 
 use crate::mutation::{MemNode, Mutation};
 use crate::{CaughtBy, Mutant};

@@ -1,4 +1,5 @@
-//! A new leader does not know yet what time its log has reached.
+//! A new leader expires keys before its barrier is committed, when it does not know yet what time its log has
+//! reached.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::{Index, Rules};

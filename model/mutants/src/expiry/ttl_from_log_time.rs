@@ -1,4 +1,4 @@
-//! The log's time only moves when something is written.
+//! The leader starts a TTL at the log's time. That time may be old, because it advances only with writes.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::Rules;

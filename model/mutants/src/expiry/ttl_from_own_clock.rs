@@ -1,4 +1,5 @@
-//! The clock of the next leader is slow, and the log has passed the deadline already.
+//! A new leader starts a TTL at the time of its own slow clock, although the log's time is already past the
+//! resulting deadline.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::Rules;

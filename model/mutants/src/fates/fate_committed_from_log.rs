@@ -1,4 +1,5 @@
-//! The write is in the log, and may still be truncated. No client asks about a barrier, so the mutant leaves those alone.
+//! A replica reports a write in its log as committed, although it may still be truncated. The mutant answers
+//! correctly for barriers, because no client asks about one.
 
 use crate::mutation::Mutation;
 use crate::{CaughtBy, Mutant};

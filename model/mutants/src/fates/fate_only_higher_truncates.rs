@@ -1,4 +1,5 @@
-//! A leader can skip epochs whose entries got no quorum. Their fates stay unknown for ever.
+//! A replica misses that an entry is lost if an earlier epoch's entry is committed at its index. A leader can
+//! skip epochs whose entries got no quorum, so their fates stay unknown for ever.
 
 use crate::mutation::Mutation;
 use crate::{CaughtBy, Mutant};

@@ -1,4 +1,5 @@
-//! Another entry is in its place, and may itself be truncated.
+//! A replica reports a write as lost once its log has another entry at that index. But that entry may itself
+//! be truncated.
 
 use crate::mutation::Mutation;
 use crate::{CaughtBy, Mutant};

@@ -1,4 +1,5 @@
-//! After a failover, another entry has this index. Its copies are reported as copies of a write that is lost.
+//! A leader looks up a write by its index alone. After a failover another entry has that index, and its
+//! copies are reported as copies of the lost write.
 
 use crate::mutation::{MemNode, Mutation};
 use crate::{CaughtBy, Mutant};

@@ -1,4 +1,4 @@
-//! A silent downgrade.
+//! A leader that is asked about the level `all` silently answers for the level `quorum`.
 
 use crate::mutation::{MemNode, Mutation};
 use crate::{CaughtBy, Mutant};

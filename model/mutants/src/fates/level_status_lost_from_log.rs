@@ -1,5 +1,5 @@
-//! A new leader has another entry in its place, which is not committed. A later leader can bring the write
-//! back.
+//! A new leader reports a write as lost because it has another, uncommitted entry at that index. A later
+//! leader can bring the write back.
 
 use crate::mutation::{MemNode, Mutation};
 use crate::{CaughtBy, Mutant};

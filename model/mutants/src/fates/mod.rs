@@ -1,4 +1,4 @@
-//! What a replica answers about an earlier write: its fate, and whether it has reached a level.
+//! Mutants in a replica's answers about an earlier write: its fate, and whether it has reached a level.
 
 pub(super) mod fate_committed_from_log;
 pub(super) mod fate_only_higher_truncates;

@@ -1,4 +1,5 @@
-//! Followers acknowledge an entry after their sync. While their disks are busy, a healthy leader steps down.
+//! The leader ignores replies to its pings. Followers acknowledge entries only after a sync, so a healthy
+//! leader steps down while their disks are busy.
 
 use crate::mutation::{MemNode, Mutation, NOTHING};
 use crate::{CaughtBy, Mutant};

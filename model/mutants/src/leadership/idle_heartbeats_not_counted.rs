@@ -1,4 +1,5 @@
-//! While nobody writes, followers acknowledge nothing new, and a healthy leader steps down.
+//! The leader counts only replies that acknowledge something new. So a healthy leader steps down while nobody
+//! writes.
 
 use crate::mutation::{MemNode, Mutation, NOTHING};
 use crate::{CaughtBy, Mutant};

@@ -1,4 +1,4 @@
-//! An old result arrives late, and the router goes back to the old leader.
+//! An old election result arrives late, and the router goes back to the old leader.
 
 use crate::mutation::Mutation;
 use crate::{CaughtBy, Mutant};

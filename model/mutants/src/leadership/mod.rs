@@ -1,4 +1,4 @@
-//! Pre-vote, check-quorum, leadership transfer, and who learns the result of an election.
+//! Mutants in pre-vote, check-quorum, leadership transfer, and the publication of election results.
 
 pub(super) mod busy_disks_not_heard;
 pub(super) mod idle_heartbeats_not_counted;

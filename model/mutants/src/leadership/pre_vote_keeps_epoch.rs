@@ -1,5 +1,5 @@
-//! A replica is ahead of its group in epochs, and ignores its leader. The others do not follow it to its
-//! epoch, so it stays locked out.
+//! A replica is in a later epoch than its group, and so ignores the leader. The others ignore its pre-vote
+//! requests instead of entering its epoch, so it stays locked out.
 
 use crate::mutation::{MemNode, Mutation, NOTHING};
 use crate::{CaughtBy, Mutant};

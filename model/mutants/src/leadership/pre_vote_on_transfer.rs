@@ -1,4 +1,4 @@
-//! The others still hear their leader, and deny the pre-vote.
+//! The target of a transfer asks for pre-votes. The others still hear their leader, and deny them.
 
 use crate::mutation::{MemNode, Mutation};
 use crate::{CaughtBy, Mutant};

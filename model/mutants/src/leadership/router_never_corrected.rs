@@ -1,4 +1,5 @@
-//! A published result may be lost, and then the router never finds the leader.
+//! The router ignores the leader that a reply names. If a published election result is lost, the router never
+//! finds the leader.
 
 use crate::mutation::Mutation;
 use crate::{CaughtBy, Mutant};

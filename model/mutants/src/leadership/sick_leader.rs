@@ -1,4 +1,5 @@
-//! Two ways to step down that leave clients with nothing, or with a wrong answer.
+//! Two wrong ways for an unhealthy leader to step down. They leave clients without an answer, or with a wrong
+//! one.
 
 use crate::mutation::{MemNode, Mutation};
 use crate::{CaughtBy, Mutant};

@@ -1,4 +1,4 @@
-//! The message comes from a leader that was replaced.
+//! A replica obeys a `TimeoutNow` from a leader that has been replaced.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::{Epoch, Message, Rules};

@@ -1,4 +1,5 @@
-//! The target may lack entries, and then it cannot win.
+//! The leader tells the target of a transfer to campaign at once. The target may lack entries, and then it
+//! cannot win.
 
 use crate::mutation::{MemNode, Mutation};
 use crate::{CaughtBy, Mutant};

@@ -1,4 +1,4 @@
-//! The target is down. The leader waits for it for ever, and accepts no writes.
+//! A transfer has no time limit. If its target is down, the leader waits for ever, and accepts no writes.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::{Counter, Rules};

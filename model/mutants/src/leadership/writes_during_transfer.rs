@@ -1,4 +1,4 @@
-//! The target never reaches the end of the log.
+//! The leader accepts writes during a transfer, so the target never reaches the end of the log.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::Rules;

@@ -1,4 +1,4 @@
-//! Mistakes in replacing a replica.
+//! Mutants in moves, which replace a replica by another node.
 
 pub(super) mod quorums;
 pub(super) mod removals;

@@ -1,9 +1,9 @@
-//! Whose votes and copies count, while two groups decide together.
+//! Mutants that count the wrong votes or copies during joint consensus.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::{Members, Rules};
 
-/// Only the new group, where both should decide.
+/// The new group alone if `members` are joint, although both groups should decide. Otherwise `members`.
 fn new_alone(members: Members) -> Members {
     if members.is_joint() {
         members.finished()

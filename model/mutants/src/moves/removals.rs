@@ -1,4 +1,4 @@
-//! How the replica that has left is dealt with.
+//! Mutants in the handling of a removed replica.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::{EntryId, Index, Rules};

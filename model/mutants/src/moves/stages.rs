@@ -1,4 +1,4 @@
-//! When a move goes on, and to which stage.
+//! Mutants in when a move advances, and to which stage.
 
 use crate::mutation::{MemNode, Mutation, messages, records};
 use crate::{CaughtBy, Mutant};

@@ -1,4 +1,4 @@
-//! Session reads, linearizable reads and stale reads.
+//! Mutants in session reads, linearizable reads and stale reads.
 
 pub(super) mod client;
 pub(super) mod lag_ignores_uncommitted;

@@ -1,4 +1,5 @@
-//! The replica has applied that many entries, but not the one that the session has seen.
+//! A replica checks only the index in a session token. It has applied that many entries, but perhaps not the
+//! entry that the session has seen.
 
 use crate::mutation::Mutation;
 use crate::{CaughtBy, Mutant};

@@ -1,4 +1,4 @@
-//! Reads from replicas are fast, and old.
+//! A replica ignores the session token, so it answers at once, but perhaps with an old value.
 
 use crate::mutation::{MemNode, Mutation};
 use crate::{CaughtBy, Mutant};

@@ -1,4 +1,4 @@
-//! A new leader does not know yet what earlier leaders have committed.
+//! A new leader answers reads before it knows what earlier leaders have committed.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::{Index, Rules};

@@ -1,4 +1,5 @@
-//! A follower may have confirmed that round before the read arrived.
+//! A read joins a round that has already begun. A follower may have confirmed that round before the read
+//! arrived.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::Rules;

@@ -1,4 +1,5 @@
-//! The session does not learn how new the state was. The next replica may answer from an older one.
+//! The reply to a read does not say how new its state was. So the session's next read may be answered from an
+//! older state.
 
 use crate::mutation::{MemNode, Mutation};
 use crate::{CaughtBy, Mutant};

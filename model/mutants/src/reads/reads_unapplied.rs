@@ -1,4 +1,4 @@
-//! The store lacks entries that were committed when the read arrived.
+//! The leader answers a read while its store lacks entries that were committed when the read arrived.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::{Index, Rules};

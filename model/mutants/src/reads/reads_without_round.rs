@@ -1,4 +1,4 @@
-//! The leader may have been replaced.
+//! The leader answers a read without a round of confirmations, although it may have been replaced.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::Rules;

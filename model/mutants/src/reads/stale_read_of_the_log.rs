@@ -1,4 +1,5 @@
-//! A client that compares positions takes the answer for newer than it is.
+//! A stale read reports the end of the log instead of the applied entry. A client that compares positions
+//! then takes the answer for newer than it is.
 
 use crate::mutation::{MemNode, Mutation};
 use crate::{CaughtBy, Mutant};

@@ -1,4 +1,5 @@
-//! The newest position looks like all that a session needs.
+//! The session token keeps only its newest position. So a write in a later epoch hides that an earlier write
+//! was lost.
 
 use crate::mutation::Mutation;
 use crate::{CaughtBy, Mutant};

@@ -1,4 +1,5 @@
-//! After any crash, the log ends where it cannot be read. But these records were synced.
+//! A replica cuts its log at a damaged record, as it would cut a torn tail after a crash. But the dropped
+//! records were synced.
 
 use crate::mutation::Mutation;
 use crate::{CaughtBy, Mutant};

@@ -1,4 +1,4 @@
-//! The operator mounts a new disk, and starts the server as always.
+//! The operator mounts a new disk and starts the server as usual, and the empty replica counts as a voter.
 
 use crate::mutation::Mutation;
 use crate::{CaughtBy, Mutant};

@@ -1,4 +1,5 @@
-//! The entries are on its new disk. Before the loss, it may have promised a later leader not to take them.
+//! A learner acknowledges the entries on its new disk. Before it lost its old disk, it may have promised a
+//! later leader not to accept them.
 
 use crate::mutation::{MemNode, Mutation, messages};
 use crate::{CaughtBy, Mutant};

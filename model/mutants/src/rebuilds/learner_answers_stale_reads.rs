@@ -1,4 +1,4 @@
-//! It knows of no entry that it lacks, so it claims to be up to date.
+//! A learner answers stale reads. It knows of no entry that it lacks, so it claims to be up to date.
 
 use crate::mutation::{MemNode, Mutation};
 use crate::{CaughtBy, Mutant};
@@ -19,7 +19,8 @@ impl Mutation for LearnerAnswersStaleReads {
     fn stale_read(&self, node: &MemNode, key: &Bytes) -> Reply {
         let found = node.store().get(key);
         let (value, version) = found.map(|found| (found.value, found.version)).unzip();
-        let (at, leader) = (node.applied(), node.leader());
+        let at = node.applied();
+        let leader = node.leader();
         let lag = node.log().last().index.0 - at.index.0;
         Reply::StaleValue {
             value,

@@ -1,4 +1,4 @@
-//! It hears no leader, so it campaigns, with a log that has lost entries.
+//! A learner that hears no leader campaigns, with a log that has lost entries.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::{Membership, Rules};

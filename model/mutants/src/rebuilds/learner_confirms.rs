@@ -1,4 +1,4 @@
-//! Before the loss, it may have elected another leader.
+//! A learner confirms a leader. Before it lost its disk, it may have elected another one.
 
 use crate::mutation::{MemNode, Mutation};
 use crate::{CaughtBy, Mutant};
@@ -24,7 +24,8 @@ impl Mutation for LearnerConfirms {
             && !node.membership().is_voter()
             && *epoch == node.epoch()
         {
-            let (epoch, round) = (*epoch, *round);
+            let epoch = *epoch;
+            let round = *round;
             effects.push(Effect::Send {
                 to: *from,
                 message: Message::Confirmed { epoch, round },

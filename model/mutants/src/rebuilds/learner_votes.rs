@@ -1,4 +1,4 @@
-//! It has no vote in this epoch on its new disk. It may have had one on the old disk.
+//! A learner votes because its new disk has no vote in this epoch. But its old disk may have had one.
 
 use crate::mutation::{MemNode, Mutation};
 use crate::{CaughtBy, Mutant};

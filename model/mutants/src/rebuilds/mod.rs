@@ -1,4 +1,4 @@
-//! Replicas that have lost their disks (thesis, §4.2.1).
+//! Mutants in the rebuild of a replica that has lost its disk (thesis, §4.2.1).
 
 pub(super) mod damage_is_a_torn_tail;
 pub(super) mod empty_disk_is_a_voter;

@@ -1,4 +1,5 @@
-//! The other two replicas have promised nothing about the entry yet.
+//! A learner becomes a voter as soon as it has its promotion entry, when the other two replicas have promised
+//! nothing about that entry yet.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::{Index, Rules};

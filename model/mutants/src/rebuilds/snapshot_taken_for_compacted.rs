@@ -1,5 +1,5 @@
-//! A learner that has skipped its promotion needs another one. The leader thinks that only dropped entries
-//! can be skipped. But a snapshot has everything that it has applied.
+//! A learner whose snapshot has skipped its promotion entry needs another one. The leader assumes that a
+//! snapshot skips only compacted entries, but a snapshot covers all that the leader has applied.
 
 use crate::mutation::{MemNode, Mutation};
 use crate::{CaughtBy, Mutant};

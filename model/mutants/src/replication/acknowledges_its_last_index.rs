@@ -1,4 +1,4 @@
-//! The follower's last entry may be that of an older leader.
+//! A follower acknowledges its last index, although its last entry may be from an older leader.
 
 use crate::mutation::{MemNode, Mutation, messages};
 use crate::{CaughtBy, Mutant};

@@ -1,4 +1,5 @@
-//! The lengths of the logs agree, their entries do not.
+//! A follower checks only that it has an entry at the index of `prev`. So two logs can agree in length, but
+//! differ in their entries.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::{Epoch, Rules};

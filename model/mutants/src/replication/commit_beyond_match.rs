@@ -1,4 +1,4 @@
-//! The leader has committed that far, but the follower's entries there are not the leader's.
+//! A follower adopts the leader's commit index, although its own entries up to there may not be the leader's.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::{Index, Rules};

@@ -1,4 +1,4 @@
-//! One replica is not a quorum.
+//! The leader commits an entry that is on one disk, which is not a quorum.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::Rules;

@@ -1,4 +1,5 @@
-//! The entry is on a quorum, and a later leader may still not have it.
+//! The leader commits an older epoch's entry because a quorum has it. A later leader may still lack that
+//! entry.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::{Epoch, Rules};

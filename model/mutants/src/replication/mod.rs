@@ -1,4 +1,4 @@
-//! How entries are replicated and committed (Raft §5.3 and §5.4.2).
+//! Mutants in how entries are replicated and committed (Raft §5.3 and §5.4.2).
 
 pub(super) mod acknowledges_its_last_index;
 pub(super) mod append_without_prev_check;

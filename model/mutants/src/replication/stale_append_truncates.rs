@@ -1,4 +1,4 @@
-//! The append was overtaken, and the follower truncates the entries of its successors.
+//! A delayed append makes the follower truncate the entries of the later appends that have overtaken it.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::{Epoch, Rules};

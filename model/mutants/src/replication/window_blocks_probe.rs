@@ -1,4 +1,5 @@
-//! A window of one is always full, so nothing is ever sent. No property is violated, and nothing happens.
+//! The leader treats a window of one as always full, so it never sends an entry. That violates no property,
+//! but makes no progress.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::{Counter, Rules};

@@ -1,4 +1,5 @@
-//! The rules by which 0.2.0 lost acknowledged writes, each alone, and the whole protocol of each earlier release.
+//! Mutants from earlier releases: each rule by which 0.2.0 lost acknowledged writes, and the whole protocol
+//! of each release.
 
 use super::restarts::OVERTAKEN_MESSAGE_COUNTS;
 use crate::{CaughtBy, Mutant};
@@ -83,9 +84,9 @@ impl Rules for OldVoteCounts {
     }
 }
 
-/// The protocol of an earlier release. Its traces and event logs follow it.
+/// The protocol of an earlier release, which that release's traces and event logs follow.
 pub struct Former {
-    /// The middle number of the release.
+    /// The release's minor version: 2 for 0.2.0.
     minor: u8,
 }
 
@@ -97,7 +98,8 @@ impl Former {
     /// The protocol of 0.3.0.
     pub const OF_0_3_0: Former = Former { minor: 3 };
 
-    /// `former` if this release is older than 0.3.0, which has corrected that rule.
+    /// Returns `former` if this release is older than 0.3.0, which fixed that rule. Otherwise returns the
+    /// correct rules.
     fn before_0_3_0<'a>(&self, former: &'a dyn Rules) -> &'a dyn Rules {
         if self.minor < 3 { former } else { &Correct }
     }
@@ -127,7 +129,8 @@ pub(crate) const RULES_OF_0_3_0: Mutant = Mutant {
     ..OVERTAKEN_MESSAGE_COUNTS
 };
 
-/// The mutants that have the rules of a release, the newest first. A trace that only these rules allow opens under them.
+/// The mutants that have the rules of an earlier release, the newest first. A trace that only such rules
+/// allow is read with that mutant.
 pub const RELEASED: [Mutant; 2] = [RULES_OF_0_3_0, RULES_OF_0_2_0];
 
 impl Rules for Former {

@@ -1,4 +1,4 @@
-//! The rules by which 0.3.0 lost acknowledged writes, or could not go on.
+//! The rules by which 0.3.0 lost acknowledged writes, or got stuck.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::{Legacy, Rules};

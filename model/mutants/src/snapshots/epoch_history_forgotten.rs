@@ -1,5 +1,5 @@
-//! Elections and appends need no more than that. But a session that has seen an entry of an earlier epoch
-//! learns that it is lost.
+//! A compaction keeps only the epoch of its last entry, which is enough for elections and appends. But a
+//! session that has seen an entry of an earlier epoch is then told that the entry is lost.
 
 use crate::mutation::{MemNode, Mutation, records};
 use crate::{CaughtBy, Mutant};

@@ -1,5 +1,5 @@
-//! A server's log only refers to a snapshot, whose data is in the store. So the log can be intact while the
-//! data is gone.
+//! A replica treats missing snapshot data as an empty store. A server's log only refers to a snapshot, whose
+//! data is in the store. So the log can be intact while the data is gone.
 
 use crate::mutation::Mutation;
 use crate::{CaughtBy, Mutant};

@@ -1,4 +1,4 @@
-//! Compaction and snapshots (Raft §7).
+//! Mutants in compaction and snapshots (Raft §7).
 
 pub(super) mod compacts_unapplied;
 pub(super) mod epoch_history_forgotten;

@@ -1,4 +1,4 @@
-//! A snapshot arrives late, and the store would go back.
+//! A follower installs a snapshot that arrives late, which would take its store back to an older state.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::{Epoch, Rules};

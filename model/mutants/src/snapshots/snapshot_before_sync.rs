@@ -1,4 +1,5 @@
-//! The power fails, and takes the record. The store is ahead of the log that is left.
+//! A follower installs a snapshot before its record is synced. A power failure loses the record, and leaves
+//! the store ahead of the log.
 
 use crate::mutation::{MemNode, Mutation};
 use crate::{CaughtBy, Mutant};

@@ -1,4 +1,5 @@
-//! The follower has entries of an older leader there, and commits them.
+//! A follower ignores a snapshot because its log reaches the snapshot's last index. Its entries there are
+//! from an older leader, and it commits them.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::{Epoch, Rules};

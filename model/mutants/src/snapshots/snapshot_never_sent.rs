@@ -1,4 +1,4 @@
-//! No property is violated, but the follower never catches up.
+//! The leader sends no snapshots. That violates no property, but a follower that needs one never catches up.
 
 use crate::mutation::{MemNode, Mutation};
 use crate::{CaughtBy, Mutant};

@@ -1,4 +1,4 @@
-//! The snapshot has the data, and nothing else.
+//! A snapshot has the keys, but not the table by which replicas recognise retries.
 
 use crate::mutation::{MemNode, Mutation, snapshots};
 use crate::{CaughtBy, Mutant};

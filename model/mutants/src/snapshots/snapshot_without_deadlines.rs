@@ -1,4 +1,4 @@
-//! The keys of the snapshot never expire.
+//! A snapshot lacks the deadlines, so its keys never expire.
 
 use crate::mutation::{MemNode, Mutation, snapshots};
 use crate::{CaughtBy, Mutant};

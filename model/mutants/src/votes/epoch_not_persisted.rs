@@ -1,5 +1,5 @@
-//! The replica has not voted in the epoch yet, so why write it down? Then it persists entries of that epoch.
-//! After a restart, its log is ahead of its own epoch.
+//! A replica does not persist an epoch in which it has not voted. But it persists entries of that epoch, so
+//! after a restart its log is ahead of its own epoch.
 
 use crate::mutation::{MemNode, Mutation, records};
 use crate::{CaughtBy, Mutant};

@@ -1,4 +1,4 @@
-//! The vote is on disk, and nobody reads it.
+//! The vote is on disk, but a restarting replica does not read it.
 
 use crate::mutation::Mutation;
 use crate::{CaughtBy, Mutant};

@@ -1,4 +1,4 @@
-//! Votes and epochs (Raft §5.1, §5.2 and §5.4.1).
+//! Mutants in votes and epochs (Raft §5.1, §5.2 and §5.4.1).
 
 pub(super) mod early_vote_request;
 pub(super) mod epoch_not_persisted;

@@ -1,5 +1,5 @@
-//! The append comes from a leader that was replaced. The follower now follows two leaders, and the old one
-//! counts its answer as a copy.
+//! A follower accepts an append from a leader that has been replaced. It then follows two leaders, and the
+//! old one counts its reply as a copy.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::{Epoch, Message, Rules};

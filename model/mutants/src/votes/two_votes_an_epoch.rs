@@ -1,4 +1,4 @@
-//! The second candidate gets the vote, too.
+//! A replica also votes for a second candidate in the same epoch.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::{NodeId, Rules};

@@ -1,4 +1,4 @@
-//! A quorum elects a leader that lacks what a quorum has.
+//! A replica votes without comparing logs, so a quorum can elect a leader that lacks a committed entry.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::{EntryId, Rules};

@@ -1,4 +1,5 @@
-//! Nobody knows yet whether the conditions hold.
+//! The leader answers a conditional write before applying it, when nobody knows yet whether its conditions
+//! hold.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::{Payload, Rules};

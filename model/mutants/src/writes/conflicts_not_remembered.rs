@@ -1,4 +1,5 @@
-//! A write in conflict has changed nothing, so why keep its result? Its retry may succeed.
+//! A replica drops the result of a write that had a conflict, because that write has changed nothing. A retry
+//! is then executed again, and may succeed.
 
 use crate::mutation::{MemNode, Mutation, without_results};
 use crate::{CaughtBy, Mutant};

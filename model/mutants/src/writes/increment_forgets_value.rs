@@ -1,4 +1,4 @@
-//! The new value does not depend on the old one.
+//! An increment ignores the key's old value.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::{Bytes, Rules};

@@ -1,4 +1,4 @@
-//! Conditional writes, idempotent writes, and bounded queues.
+//! Mutants in conditional writes, idempotent writes, and bounded queues.
 
 pub(super) mod absent_now_is_enough;
 pub(super) mod answered_before_applied;

@@ -1,4 +1,4 @@
-//! The change before the failed condition is made.
+//! A transaction makes its first change although one of its conditions fails.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::Rules;

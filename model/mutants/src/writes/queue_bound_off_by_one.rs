@@ -1,4 +1,4 @@
-//! Each queue is longer than its limit by one.
+//! Each queue can hold one more item than its limit allows.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::{Counter, Rules};

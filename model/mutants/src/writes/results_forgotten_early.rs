@@ -1,4 +1,4 @@
-//! An off-by-one: the client may still ask about this write.
+//! A replica forgets the result of a write that the client may still retry: an off-by-one error.
 
 use crate::mutation::{MemNode, Mutation, without_results};
 use crate::{CaughtBy, Mutant};

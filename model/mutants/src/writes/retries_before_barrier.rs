@@ -1,4 +1,5 @@
-//! A new leader has entries that it has not applied, so their results are not in the client table yet.
+//! A new leader accepts retries before its barrier is committed. It has not applied all its entries yet, so
+//! the client table lacks their results.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::{Index, Rules};

@@ -1,4 +1,5 @@
-//! The entry of an earlier leader gets an id that no entry has.
+//! The reply to a retry has the current leader's epoch. So an earlier leader's entry is reported with an id
+//! that no entry has.
 
 use crate::mutation::{MemNode, Mutation};
 use crate::{CaughtBy, Mutant};

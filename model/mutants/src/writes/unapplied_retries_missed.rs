@@ -1,4 +1,4 @@
-//! The first entry is still on its way.
+//! The leader takes a retry for a new write while the first attempt is in its log, but not yet applied.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::Rules;

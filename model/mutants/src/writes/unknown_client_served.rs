@@ -1,4 +1,4 @@
-//! The client was forgotten after its write was applied. Its retry is applied again.
+//! The leader serves a client that was forgotten after its write was applied. So the retry is applied again.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::Rules;

@@ -1,4 +1,4 @@
-//! After a failover, another entry has this index.
+//! A condition compares only the index of a key's version. After a failover, another entry has that index.
 
 use crate::{CaughtBy, Mutant};
 use katakv_core::{EntryId, Rules};
