@@ -1,4 +1,4 @@
-//! The memory usage of the process, and how much it may have.
+//! The memory usage of the process, and its limits.
 
 use std::fs;
 use std::path::Path;
@@ -8,7 +8,8 @@ use sysinfo::{ProcessRefreshKind, ProcessesToUpdate, System};
 /// Resident memory in MiB, or 0 where the system does not report it.
 pub fn resident_mib() -> u64 {
     let bytes = || {
-        let (mut system, id) = (System::new().ok()?, sysinfo::get_current_pid().ok()?);
+        let mut system = System::new().ok()?;
+        let id = sysinfo::get_current_pid().ok()?;
         let memory = ProcessRefreshKind::nothing().without_tasks().with_memory();
         system.refresh_processes_specifics(ProcessesToUpdate::Some(&[id]), false, memory);
         Some(system.process(id)?.memory())
@@ -16,7 +17,8 @@ pub fn resident_mib() -> u64 {
     bytes().unwrap_or(0) >> 20
 }
 
-/// How many MiB the machine has left, if the system reports it. In a container that is at most its limit.
+/// The machine's free memory in MiB, if the system reports it. In a container, this is at most the
+/// container's limit.
 pub fn free_mib() -> Option<u64> {
     let mut system = System::new().ok()?;
     system.refresh_memory();
@@ -24,7 +26,7 @@ pub fn free_mib() -> Option<u64> {
     free.into_iter().chain(container_mib()).min()
 }
 
-/// At how many MiB the process would be killed, if it has such a limit.
+/// The cgroup's memory limit in MiB, at which the process would be killed. `None` if there is no such limit.
 pub fn container_mib() -> Option<u64> {
     static LIMIT: LazyLock<Option<u64>> = LazyLock::new(|| {
         let groups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
@@ -33,7 +35,8 @@ pub fn container_mib() -> Option<u64> {
     *LIMIT
 }
 
-/// The least limit of these cgroups and their parents. `sysinfo` reports none unless it can also read their statistics.
+/// The lowest memory limit in MiB of these cgroups and their parents. This reads the files itself, because
+/// `sysinfo` reports no limit unless it can also read their statistics.
 fn least_limit(groups: &str, read: impl Fn(&str) -> Option<String>) -> Option<u64> {
     let groups = groups
         .lines()

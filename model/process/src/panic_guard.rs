@@ -1,4 +1,5 @@
-//! Running code whose assertions may fail. A failed one is a finding, so nothing is printed.
+//! Runs code whose assertions may fail. A failed assertion is a finding of the checker, so its panic is not
+//! printed.
 
 use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -14,7 +15,8 @@ type Attempt = fn(&mut dyn FnMut());
 
 static ATTEMPT: OnceLock<Attempt> = OnceLock::new();
 
-/// WebAssembly cannot unwind: a panic is a trap, which only the host can catch. No destructor runs then.
+/// Sets the function that catches panics, in place of `catch_unwind`. WebAssembly needs this because it
+/// cannot unwind: a panic is a trap, which only the host can catch. No destructor runs then.
 pub fn catch_traps_with(attempt: Attempt) {
     ATTEMPT.get_or_init(|| attempt);
 }

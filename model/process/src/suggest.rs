@@ -1,12 +1,13 @@
 //! The error for a mistyped name.
 
-/// So few names are all listed.
+/// If no name is similar, the error lists all known names, provided that there are at most this many.
 const LISTED_MAX: usize = 16;
 
 /// A name is cut after this many letters, because comparing it takes time for each letter and known name.
 const LETTERS_MAX: usize = 200;
 
-/// Says that `name` is no `what`, and which of the `known` names may be meant. The command `listed_by` has them all.
+/// The error for an unknown `name`, with the `known` name that the user may have meant. `what` is the kind of
+/// name, and `listed_by` is the command that lists them all.
 pub fn unknown(what: &str, name: &str, known: &[&str], listed_by: &str) -> String {
     unknown_with(what, name, known, &format!("{listed_by} lists them"))
 }

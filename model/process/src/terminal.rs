@@ -17,7 +17,7 @@ const LOG_INTERVAL: Duration = Duration::from_secs(10);
 /// Prints a result.
 pub fn say(text: impl Display) {
     if let Err(error) = writeln!(std::io::stdout(), "{text}") {
-        // A reader that closes its pipe, as `head -1` does, wants no more.
+        // A closed pipe needs no message: its reader, such as `head -1`, wants no more output.
         if error.kind() != ErrorKind::BrokenPipe {
             note(format_args!("cannot print the result: {error}"));
         }
@@ -38,7 +38,7 @@ pub struct Progress {
 }
 
 impl Progress {
-    /// The work begins.
+    /// Starts to track new work.
     #[allow(clippy::new_without_default)]
     pub fn new() -> Progress {
         Progress {
@@ -64,7 +64,7 @@ impl Progress {
         }
     }
 
-    /// The work is done. The line is removed.
+    /// Removes the progress line. Call this when the work is done.
     pub fn clear(&self) {
         if self.terminal {
             overwrite("");
@@ -72,7 +72,8 @@ impl Progress {
     }
 }
 
-/// The terminal cuts a line that is too long. If it were wrapped, only its last part would be overwritten.
+/// Replaces the terminal's current line. Turns wrapping off meanwhile, because only the last part of a
+/// wrapped line could be overwritten.
 fn overwrite(line: &str) {
     let line = format!("\r\x1b[K\x1b[?7l{line}\x1b[?7h");
     let _ = std::io::stderr().write_all(line.as_bytes());
@@ -87,7 +88,7 @@ pub struct ParallelProgress {
 }
 
 impl ParallelProgress {
-    /// The work begins. It has `of` pieces, which are called `what`.
+    /// Starts to track work that has `of` pieces. `what` is their name, in the plural.
     pub fn new(of: usize, what: &'static str) -> ParallelProgress {
         ParallelProgress {
             progress: Mutex::new(Progress::new()),
@@ -102,7 +103,7 @@ impl ParallelProgress {
         self.show_with(done, String::new);
     }
 
-    /// The same, with `details` at the end.
+    /// Like [`ParallelProgress::show`], with `details` at the end of the line.
     pub fn show_with(&self, done: usize, details: impl FnOnce() -> String) {
         // If another thread is showing its progress, this one does not wait.
         if let Ok(mut progress) = self.progress.try_lock() {
@@ -111,7 +112,7 @@ impl ParallelProgress {
         }
     }
 
-    /// The work is done. The line is removed.
+    /// Removes the progress line. Call this when the work is done.
     pub fn clear(&self) {
         if let Ok(progress) = self.progress.lock() {
             progress.clear();

@@ -19,7 +19,7 @@ pub fn joined<T: ToString>(items: impl IntoIterator<Item = T>, separator: &str) 
     texts.join(separator)
 }
 
-/// `a, b and c`.
+/// Joins `items` as in `a, b and c`.
 pub fn listed<T: ToString>(items: impl IntoIterator<Item = T>) -> String {
     let texts: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
     match &texts[..] {
@@ -28,7 +28,8 @@ pub fn listed<T: ToString>(items: impl IntoIterator<Item = T>) -> String {
     }
 }
 
-/// Joins the clauses of a sentence, which may have an `and` of their own.
+/// Joins the clauses of a sentence as in `a, b, and c`. The last comma helps because a clause may have its
+/// own `and`.
 pub fn clauses<T: ToString>(items: impl IntoIterator<Item = T>) -> String {
     let texts: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
     match &texts[..] {

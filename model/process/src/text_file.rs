@@ -1,22 +1,23 @@
-//! Text files, as editors and shells save them.
+//! Reads text files, in the encodings and with the line endings that editors and shells produce.
 
 use encoding_rs::UTF_8;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 
-/// What a file is, as far as its beginning tells.
+/// What is known of a file after reading its beginning.
 pub struct Beginning {
-    /// Whether it begins like JSON.
+    /// Whether the file begins like JSON.
     pub is_json: bool,
-    /// A pipe or a device may never end.
+    /// Whether the file is a regular file. A pipe or a device may never end.
     pub has_an_end: bool,
 }
 
-/// Reads UTF-8, or UTF-16 with a byte order mark. The text has no such mark, and only `\n` at the ends of lines.
-/// A file that is longer than `bytes_max` says is refused.
+/// Reads a file in UTF-8, or in UTF-16 with a byte order mark. The result has no such mark, and its lines end
+/// in `\n`. Fails if the file is longer than the limit that `bytes_max` returns for its beginning.
 pub fn read(path: &Path, bytes_max: impl Fn(Beginning) -> u64) -> io::Result<String> {
-    let (mut file, mut bytes) = (File::open(path)?, Vec::new());
+    let mut file = File::open(path)?;
+    let mut bytes = Vec::new();
     (&mut file).take(1 << 10).read_to_end(&mut bytes)?;
     let metadata = file.metadata()?;
     let bytes_max = bytes_max(Beginning {
@@ -37,7 +38,7 @@ pub fn read(path: &Path, bytes_max: impl Fn(Beginning) -> u64) -> io::Result<Str
     Ok(plain(&text))
 }
 
-/// Without byte order marks, and with `\n` at the ends of lines.
+/// Removes the byte order marks from `text`, and converts its line endings to `\n`.
 pub fn plain(text: &str) -> String {
     text.replace('\u{feff}', "")
         .replace("\r\n", "\n")
