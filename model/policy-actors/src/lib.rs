@@ -34,7 +34,7 @@ pub enum Subject {
 }
 
 impl Subject {
-    /// Both.
+    /// Both models.
     pub const ALL: [Subject; 2] = [Subject::Replica, Subject::Connection];
 
     /// The name on the command line.
@@ -53,7 +53,7 @@ impl Subject {
         }
     }
 
-    /// What the model is about.
+    /// A short description of the model.
     pub fn description(self) -> &'static str {
         match self {
             Subject::Replica => "replicas with faulty disks",
@@ -61,7 +61,7 @@ impl Subject {
         }
     }
 
-    /// The actors whose steps are shown.
+    /// The names of the actors whose steps are shown.
     pub fn lanes(self) -> &'static [&'static str] {
         match self {
             Subject::Replica => &["n0", "n1", "n2"],
@@ -69,7 +69,7 @@ impl Subject {
         }
     }
 
-    /// What a reader must know of the model to follow a path.
+    /// The text that explains the model's terms, which a reader needs to follow a path.
     pub fn terms(self) -> &'static str {
         match self {
             Subject::Replica => {
@@ -111,8 +111,8 @@ impl Subject {
         }
     }
 
-    /// Searches every state. Under a `mutant`, the search looks only at the property that this one must violate. `progress`
-    /// gets the number of states so far.
+    /// Searches every state of the model. Under a `mutant`, the search checks only the property that the
+    /// mutant must violate. Calls `progress` with the number of states so far.
     pub fn check(self, mutant: Option<&str>, progress: &mut dyn FnMut(usize)) -> Outcome {
         let listed = self.mutants().into_iter().find(|it| Some(it.name) == mutant);
         let only = listed.map(|it| it.violates);
@@ -136,7 +136,7 @@ impl Subject {
         }
     }
 
-    /// The first stop of the model under the correct rules, or under those of a `mutant`.
+    /// Returns the model's initial [`Stop`], under the correct rules or under those of a `mutant`.
     pub fn start(self, mutant: Option<&str>) -> Arc<Stop> {
         match self {
             Subject::Replica => {
@@ -150,7 +150,8 @@ impl Subject {
         }
     }
 
-    /// A counterexample of this model: its strides, what is wrong at its end, and what a client would notice.
+    /// Describes a counterexample of this model as text: its strides, what is wrong at its end, and what a
+    /// client would notice.
     pub fn tell(self, found: &Counterexample) -> String {
         let path = found.start.follow(repeat_n(0, found.steps));
         let end = path.last().map_or(&found.start, |stride| &stride.to);

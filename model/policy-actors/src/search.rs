@@ -1,6 +1,6 @@
 //! Runs Stateright's checker on an actor model.
 
-use crate::tour::{self, Stop, Told};
+use crate::tour::{self, Describe, Stop};
 use stateright::actor::{Actor, ActorModel, ActorModelState};
 use stateright::{Checker, Expectation, HasDiscoveries, Model};
 use std::fmt::{self, Debug};
@@ -9,7 +9,8 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-/// Wrong rules may have infinitely many states. A search ends after so many transitions, far more than the correct rules have.
+/// A search ends after this many transitions, because wrong rules may have infinitely many states. The
+/// correct rules have far fewer transitions.
 const TRANSITIONS_MAX: usize = 10_000_000;
 
 /// The result of a search.
@@ -37,7 +38,7 @@ pub enum Finding {
 }
 
 impl Finding {
-    /// Whether the model is right. `None` if the search has not decided that.
+    /// Whether all properties hold. `None` if the search has not decided that.
     pub fn holds(&self) -> Option<bool> {
         match self {
             Finding::Holds => Some(true),
@@ -78,7 +79,7 @@ impl fmt::Display for Finding {
     }
 }
 
-/// Says which states of a model are searched.
+/// A predicate that selects the states to search.
 type Boundary<A, C, H> = fn(&C, &ActorModelState<A, H>) -> bool;
 
 /// Searches the model that `model` builds, for all properties or `only` one. A counterexample is a shortest one within the
@@ -94,7 +95,7 @@ pub(crate) fn check<A, C, H>(
 where
     A: Actor<Msg: Ord, Timer: Ord>,
     H: Clone + Debug + Hash + PartialEq,
-    ActorModel<A, C, H>: Told<State: Hash + PartialEq + Sync, Action: Sync>,
+    ActorModel<A, C, H>: Describe<State: Hash + PartialEq + Sync, Action: Sync>,
 {
     let checker_of = |mut model: ActorModel<A, C, H>, only: Option<&str>| {
         model
@@ -114,7 +115,8 @@ where
                 .map(|it| it.name),
         )
     };
-    let (properties, mut found) = (named(Expectation::Always), checker.discoveries());
+    let properties = named(Expectation::Always);
+    let mut found = checker.discoveries();
     let finding = if !has_ended {
         Finding::Panicked
     } else if let Some((property, path)) = properties.iter().find_map(|name| found.remove_entry(name)) {

@@ -1,4 +1,4 @@
-//! A model's paths as people read them, in the terminal and in the Explorer.
+//! Turns a model's paths into a readable form, for the terminal and the Explorer.
 //!
 //! Most steps of an actor model only deliver a message. So a *stride* is one choice, such as a fault, with all the steps that
 //! follow it up to the next choice. A stride takes only steps within the model's boundary.
@@ -8,7 +8,8 @@ use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::sync::{Arc, LazyLock};
 
-/// A stride has at most so many notes beside its mistake. Wrong rules may cause hundreds of elections.
+/// The most notes that a stride keeps, besides the note of its mistake. Wrong rules may cause hundreds of
+/// elections.
 const NOTES_MAX: usize = 16;
 
 /// A property that must be true in every state, in plain words.
@@ -24,9 +25,9 @@ pub struct Promise {
 /// Something that an actor does, or its new state.
 #[derive(Clone, PartialEq)]
 pub struct Note {
-    /// The actor's place among the lanes.
+    /// The index of the actor's lane.
     pub lane: usize,
-    /// The words, without a subject.
+    /// The text of the note, as a clause without a subject.
     pub text: String,
     /// Whether the note is left out unless it is a mistake.
     pub(crate) is_minor: bool,
@@ -44,7 +45,7 @@ pub struct Stop {
 
 /// A choice, and what follows from it.
 pub struct Stride {
-    /// The choice.
+    /// The choice, in words.
     pub event: String,
     /// What the actors do, in order.
     pub notes: Vec<Note>,
@@ -59,14 +60,14 @@ pub struct Stride {
 pub struct Mistake {
     /// The actor that makes the mistake.
     pub lane: usize,
-    /// The last thing that only the mutant does. `None` if it only fails to do something.
+    /// The last note that only the mutant's step has. `None` if the mutant only fails to do something.
     pub wrong: Option<String>,
     /// What the correct rules do instead.
     pub instead: String,
 }
 
 /// A model that can put its paths into words.
-pub(crate) trait Told:
+pub(crate) trait Describe:
     Model<State: Clone + Send, Action: Clone + PartialEq + Send> + Send + Sync + 'static
 {
     const PROMISES: &[Promise];
@@ -82,13 +83,14 @@ pub(crate) trait Told:
 
     fn notes(&self, before: &Self::State, after: &Self::State) -> Vec<Note>;
 
-    /// How `state` violates `property`, as a clause.
+    /// Explains how `state` violates `property`, as a clause.
     fn why(&self, property: &str, state: &Self::State) -> String;
 }
 
-/// The first stop of `model`, from which `guide` is the first path. If `model` is a mutant, `correct` is the
-/// model without its bug. Of several violated properties, a stop names the `preferred` one.
-pub(crate) fn start<M: Told>(
+/// Returns the initial stop of `model`. Taking the first stride from each stop follows `guide`. If `model` is
+/// a mutant, `correct` is the model without its bug. If several properties are violated, a stop names the
+/// `preferred` one.
+pub(crate) fn start<M: Describe>(
     model: M,
     correct: Option<M>,
     guide: &[M::Action],
@@ -109,8 +111,9 @@ pub(crate) fn start<M: Told>(
     tour.stop(state)
 }
 
-/// Goes on from `state` with the first step that is no choice, for as long as there is one and no property is violated.
-pub(crate) fn settle<M: Told>(model: &M, mut state: M::State, taken: &mut Vec<M::Action>) -> M::State {
+/// Repeatedly takes the first step that is not a choice, until there is none or a property is violated.
+/// Appends the steps to `taken`, and returns the last state.
+pub(crate) fn settle<M: Describe>(model: &M, mut state: M::State, taken: &mut Vec<M::Action>) -> M::State {
     while violated(model, &state).is_empty() {
         let mut steps = model.next_steps(&state).into_iter();
         let Some((action, next)) =
@@ -137,14 +140,15 @@ fn violated<M: Model>(model: &M, state: &M::State) -> Vec<&'static str> {
 
 struct Tour<M: Model> {
     model: Arc<M>,
-    /// `None` after the first mistake: from there on, the correct rules might never have reached the state.
+    /// The model under the correct rules. `None` after the first mistake: from there on, the correct rules
+    /// might never have reached the state.
     correct: Option<Arc<M>>,
     /// The remaining strides of the counterexample, while the tour follows it.
     guide: Vec<Vec<M::Action>>,
     preferred: &'static str,
 }
 
-impl<M: Told> Tour<M> {
+impl<M: Describe> Tour<M> {
     fn stop(self, state: M::State) -> Arc<Stop> {
         let violated = violated(&*self.model, &state);
         let broken = M::PROMISES.iter().filter(|it| violated.contains(&it.name));
@@ -171,7 +175,9 @@ impl<M: Told> Tour<M> {
     }
 
     fn stride(&self, from: &M::State, actions: &[M::Action], guide: &[Vec<M::Action>]) -> Stride {
-        let (mut state, mut notes, mut mistake) = (from.clone(), Vec::new(), None);
+        let mut state = from.clone();
+        let mut notes = Vec::new();
+        let mut mistake = None;
         for action in actions {
             let take = |model: &M| {
                 let next = model
@@ -211,7 +217,8 @@ impl<M: Told> Tour<M> {
 impl Mistake {
     fn between(own: &[Note], correct: &[Note]) -> Option<Mistake> {
         let last = |one: &[Note], other: &[Note]| one.iter().rfind(|it| !other.contains(it)).cloned();
-        let (wrong, correct) = (last(own, correct), last(correct, own));
+        let wrong = last(own, correct);
+        let correct = last(correct, own);
         Some(Mistake {
             lane: wrong.as_ref().or(correct.as_ref())?.lane,
             wrong: wrong.map(|it| it.text),
@@ -221,7 +228,7 @@ impl Mistake {
 }
 
 impl Stop {
-    /// The strides that these `choices` select, each by its place in [`Stop::next`].
+    /// The strides that these `choices` select, each by its index in [`Stop::next`].
     pub fn follow(&self, choices: impl IntoIterator<Item = usize>) -> Vec<&Stride> {
         let strides = choices.into_iter().scan(self, |stop, choice| {
             let stride = stop.next.get(choice)?;
@@ -240,9 +247,10 @@ pub enum Part<'a> {
     Summary(RangeInclusive<usize>, String),
 }
 
-/// The strides of `path`. Those that have no effect, or that of an earlier one, are summed up.
+/// Divides `path` into parts. Consecutive strides in which only time passes become one summary, if each has
+/// no effect or the same effect as an earlier stride.
 pub fn parts<'a>(path: &[&'a Stride]) -> Vec<Part<'a>> {
-    // The first stride with the same notes.
+    // The number of the first stride with the same notes.
     let original = |stride: &Stride| {
         path.iter()
             .position(|it| it.notes == stride.notes)
@@ -272,7 +280,7 @@ pub fn parts<'a>(path: &[&'a Stride]) -> Vec<Part<'a>> {
     groups.map(part).collect()
 }
 
-/// A path as text. `names` are those of the lanes.
+/// Renders `path` as text. `names` has the name of each lane.
 pub fn text(names: &[&str], path: &[&Stride]) -> String {
     let mut text = String::new();
     for part in parts(path) {
@@ -291,7 +299,8 @@ pub fn text(names: &[&str], path: &[&Stride]) -> String {
                 .map(|note| format!("        {} {}\n", names[note.lane], note.text)),
         );
         if let Some(mistake) = &stride.mistake {
-            let (name, instead) = (names[mistake.lane], &mistake.instead);
+            let name = names[mistake.lane];
+            let instead = &mistake.instead;
             let wrong = mistake.wrong.as_deref().unwrap_or("does nothing");
             text += &format!("      The mistake: {name} {wrong}. Under the correct rules, it {instead}.\n");
         }

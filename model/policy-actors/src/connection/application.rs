@@ -1,4 +1,4 @@
-//! The application: which pipelines it sends, and what it has been told.
+//! The application actor: the pipelines that it sends, and the answers that it has received.
 
 use super::partition::FOREIGN_WRITE;
 use super::vocabulary::{A, Answer, B, Call, Command, Msg, Pipeline, Seen, Who};
@@ -51,12 +51,12 @@ pub(super) struct Finished {
     pub answer: Answer,
     /// How many calls had been answered when this one was sent.
     pub sent_after: usize,
-    /// Whether it has asked for the leader's state, and has got one without [`FOREIGN_WRITE`].
+    /// Whether the call has asked for the leader's state, and has got a state without [`FOREIGN_WRITE`].
     pub is_stale: bool,
 }
 
 impl Application {
-    /// Ann has been here before: her token has the partition's first entry.
+    /// Returns the initial state. Ann already has a session: her token contains the partition's first entry.
     pub(super) fn new() -> Application {
         Application {
             history: Vec::new(),
@@ -111,7 +111,8 @@ impl Application {
     }
 }
 
-/// The pipelines of `calls`, one for each setting that matters to them. A pipeline has only one level.
+/// Returns the pipelines that consist of `calls`, one for each combination of settings that affects them.
+/// Returns none if the calls need two levels, because a pipeline has only one.
 fn with_settings(calls: &[Call]) -> Vec<Pipeline> {
     let has = |command| calls.iter().any(|call| call.command == command);
     let level = match (has(Set(Leader)), has(Set(Quorum))) {

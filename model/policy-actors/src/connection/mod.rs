@@ -54,7 +54,7 @@ pub fn model(rules: &'static (dyn ConnectionRules + Sync)) -> ActorModel<Process
     model
 }
 
-/// An actor.
+/// An actor of the connection model.
 #[derive(Clone)]
 #[allow(missing_docs, reason = "the module's table describes them")]
 pub enum Process {
@@ -77,7 +77,7 @@ pub enum State {
 pub enum Choice {
     /// The application sends this pipeline.
     Send(Pipeline),
-    /// This happens in the partition.
+    /// The partition takes this step.
     Partition(Event),
 }
 

@@ -18,7 +18,7 @@ pub enum Event {
     Failover,
     /// The leader answers the request.
     LeaderAnswers,
-    /// A follower answers, which has applied only so many entries.
+    /// A follower that has applied only this number of entries answers the request.
     FollowerAnswersAt(usize),
     /// The leader that was cut off acknowledges a write at level `leader`, which will never be committed.
     DeposedLeaderAnswers,
@@ -31,12 +31,13 @@ pub struct Partition {
     log: Vec<(EntryId, Option<Bytes>)>,
     /// How many entries are committed.
     committed: usize,
-    /// After the failover: the last entry of the deposed leader.
+    /// The last entry of the deposed leader. `None` before the failover.
     deposed: Option<EntryId>,
     request: Option<RequestBody>,
 }
 
-/// Another connection has just committed this write of the value 0 to both keys, which a follower may still lack.
+/// The entry in which another connection has just set both keys to 0. It is committed, but a follower may
+/// still lack it.
 pub(super) const FOREIGN_WRITE: EntryId = EntryId {
     epoch: Epoch(1),
     index: Index(2),
@@ -84,7 +85,7 @@ impl Partition {
         events
     }
 
-    /// Returns the reply, if the event answers the request.
+    /// Performs `event`. Returns the reply if the event answers the pending request.
     pub(super) fn step(&mut self, event: Event) -> Option<Reply> {
         match event {
             Event::Commit => self.committed += 1,
@@ -107,7 +108,7 @@ impl Partition {
         None
     }
 
-    /// The reply of a replica that has applied so many entries.
+    /// Answers the pending request as a replica that has applied the first `applied` entries.
     fn answer(&mut self, applied: usize) -> Option<Reply> {
         let request = self.request.take()?;
         Some(match &request {
@@ -214,7 +215,8 @@ impl Partition {
     }
 }
 
-/// Only a write at level `leader` without a condition is answered before it is committed.
+/// Whether the leader answers `request` only after a commit. Only an unconditional write at level `leader` is
+/// answered earlier.
 fn needs_commit(request: &RequestBody) -> bool {
     !matches!(request, RequestBody::Transact { transaction, level: AckLevel::Leader } if transaction.conditions.is_empty())
 }

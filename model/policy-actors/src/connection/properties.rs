@@ -1,4 +1,4 @@
-//! What the users are promised. Each property compares the application's history with the partition's log.
+//! The properties of a connection. Each compares the application's history with the partition's log.
 
 use super::application::Finished;
 use super::partition::Partition;
@@ -33,7 +33,8 @@ pub(super) const ALWAYS: [(&str, Condition); 8] = [
 /// The two calls that together break a promise, the earlier one first.
 type Breach<'a> = Option<(&'a Finished, &'a Finished)>;
 
-/// A write at level `leader` counts only for its own key and its own user, and only unless it is lost.
+/// Finds a read that misses an earlier write which is not lost. A write at level `leader` need only be
+/// visible to reads of its key, and to reads by its user.
 pub(super) fn missed_write(state: &ModelState) -> Breach<'_> {
     pairs(state).find(|(write, read)| {
         let counts = write.call.command != Command::Set(AckLevel::Leader)
@@ -57,7 +58,7 @@ pub(super) fn stale_read(state: &ModelState) -> Option<&Finished> {
     history(state).iter().find(|it| it.is_stale)
 }
 
-/// If `EXEC` succeeds, it replaces the very value that was read after `WATCH`.
+/// Finds a successful `EXEC` that has replaced another value than the one that was read after `WATCH`.
 pub(super) fn lost_update(state: &ModelState) -> Breach<'_> {
     let [.., watch, get, exec] = history(state) else {
         return None;
@@ -72,8 +73,9 @@ pub(super) fn lost_update(state: &ModelState) -> Breach<'_> {
     (*read != replaced.map(|(_, value)| value)).then_some((get, exec))
 }
 
-/// A user gets a value only if each write in the user's session is committed, or was reported as lost. Only a `GETSET` that
-/// returns what an earlier command has written in the same entry is not checked.
+/// Finds a read that has returned a value although a write in the user's session is neither committed nor
+/// reported as lost. The only exemption is a `GETSET` that returns what an earlier command has written in the
+/// same entry.
 pub(super) fn hidden_loss(state: &ModelState) -> Breach<'_> {
     pairs(state).find(|(write, read)| {
         let before = &history(state)[read.call.number - 2];
@@ -82,7 +84,9 @@ pub(super) fn hidden_loss(state: &ModelState) -> Breach<'_> {
     })
 }
 
-/// One write may cross into a new epoch before the loss is known, with those that share its entry. The next one fails.
+/// Finds a write that has succeeded although it should have reported an earlier loss. A session's first write
+/// in a new epoch may succeed before the loss is known, and so may the writes that share its entry. The next
+/// write must fail.
 pub(super) fn passed_loss(state: &ModelState) -> Breach<'_> {
     history(state).iter().find_map(|last| {
         let is_earlier = |it: &&Finished| last.has_in_session(it) && it.written() != last.written();
@@ -97,8 +101,8 @@ pub(super) fn passed_loss(state: &ModelState) -> Breach<'_> {
     })
 }
 
-/// A call that has failed with `LOST`, although its user has lost nothing. `WAIT` speaks for the whole connection, back to the
-/// last `RESET`.
+/// Finds a call that has failed with `LOST` although its user has lost nothing. `WAIT` may report any write
+/// on the connection since the last `RESET`.
 pub(super) fn foreign_loss(state: &ModelState) -> Option<&Finished> {
     let mut failed = history(state)
         .iter()
@@ -110,8 +114,9 @@ pub(super) fn foreign_loss(state: &ModelState) -> Option<&Finished> {
     })
 }
 
-/// `WAIT` counts a follower only if each write before it is committed, or was reported as lost. A write from before `RESET` is
-/// another user's. It counts only if `WAIT` has no other write to cover, and only unless it is lost.
+/// Finds a `WAIT` that has counted a follower although an earlier write is neither committed nor reported as
+/// lost. A write from before `RESET` is another user's. `WAIT` must cover such a write only if it is not lost
+/// and there is no other write to cover.
 pub(super) fn uncovered_write(state: &ModelState) -> Breach<'_> {
     let mut waits = pairs(state).filter(|(_, wait)| matches!(wait.answer, Answer::Followers(1..)));
     waits.find(|(write, wait)| {
@@ -185,7 +190,7 @@ impl Finished {
         self.at().filter(|_| self.call.value().is_some())
     }
 
-    /// The state that a call has read.
+    /// The position of the state that the call has read, if it is a successful read.
     fn read(&self) -> Option<EntryId> {
         self.at().filter(|_| {
             matches!(
@@ -202,7 +207,8 @@ impl Finished {
         }
     }
 
-    /// Whether this call's session includes `other`. Ann's token covers only the calls whose answers she had.
+    /// Whether this call's session includes `other`. Ann's token covers only the calls that were answered
+    /// before she sent this one.
     fn has_in_session(&self, other: &Finished) -> bool {
         let last = match self.call.who {
             Who::Ann => self.sent_after,
@@ -218,7 +224,7 @@ impl Finished {
     }
 }
 
-/// Each call with each later one.
+/// Every pair of calls in the history, the earlier call first.
 fn pairs(state: &ModelState) -> impl Iterator<Item = (&Finished, &Finished)> {
     let history = history(state);
     history.iter().flat_map(move |earlier| {

@@ -11,7 +11,7 @@ use stateright::{Checker, Model};
 use std::collections::BTreeSet;
 use std::iter::repeat_n;
 
-/// How many pseudo-random walks a selection takes. Equal ones count once.
+/// How many pseudo-random walks a selection takes. Equal walks give only one trace.
 const WALKS_OF_SCRIPT: u64 = 120;
 const WALKS_OF_MUTANT: u64 = 5;
 
@@ -45,7 +45,7 @@ impl Selection {
         }
     }
 
-    /// Searches the traces. A mutant without a counterexample has none.
+    /// Generates the selection's traces. A mutant without a counterexample has none.
     pub fn traces(self) -> BTreeSet<Trace> {
         let correct = model(&Correct);
         match self {

@@ -46,7 +46,7 @@ pub struct Call {
     pub who: Who,
     /// The command.
     pub command: Command,
-    /// The call's place in the history, from 1. A write uses it as its value.
+    /// The call's position in the history, counted from 1. A write uses this number as its value.
     pub number: usize,
 }
 
@@ -55,9 +55,9 @@ pub struct Call {
 pub struct Pipeline {
     /// The calls, in order.
     pub calls: Vec<Call>,
-    /// `KATAKV LEVEL`.
+    /// The acknowledgement level of the writes, which `KATAKV LEVEL` sets.
     pub level: AckLevel,
-    /// `KATAKV READS leader`, or else `session`.
+    /// Whether reads go to the leader (`KATAKV READS leader`). Otherwise they use the mode `session`.
     pub reads_at_leader: bool,
 }
 
@@ -68,7 +68,7 @@ pub enum Answer {
     Done(EntryId, Option<Bytes>),
     /// `EXEC` has found the watched key changed.
     Aborted,
-    /// `WAIT` counts so many followers.
+    /// The number of followers that `WAIT` has counted.
     Followers(u8),
     /// The error `LOST`.
     Lost(LostRange),
@@ -79,13 +79,14 @@ pub enum Answer {
 /// A message between two actors.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Msg {
-    /// To the port, with the token that all of Ann's calls have.
+    /// A pipeline for the port, with the token that all of Ann's calls carry.
     Pipeline(Pipeline, Seen),
-    /// To the partition.
+    /// A request from the port to the partition.
     Request(RequestBody),
-    /// From the partition.
+    /// A reply from the partition to the port.
     Reply(Reply),
-    /// To the application: each answer with the token that comes with it for Ann, and the connection's own token.
+    /// The port's answers to the application, and the connection's own token. Each answer to Ann comes with
+    /// her new token.
     Answers(Vec<(Answer, Option<Seen>)>, Seen),
 }
 
@@ -98,7 +99,7 @@ impl Seen {
         Seen(token.newest, token.in_doubt)
     }
 
-    /// The token.
+    /// Converts this back to a [`Token`].
     pub fn token(self) -> Token {
         Token::new(self.0, self.1)
     }

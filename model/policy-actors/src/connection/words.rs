@@ -1,11 +1,11 @@
-//! The model's states and violations in words.
+//! Describes the model's states and violations in words.
 
 use super::application::Finished;
 use super::partition::FOREIGN_WRITE;
 use super::properties::*;
 use super::vocabulary::{Answer, Call, Command, Msg, Seen};
 use super::{APPLICATION, Choice, PARTITION, PORT, Process, State};
-use crate::tour::{Note, Promise, Told};
+use crate::tour::{Describe, Note, Promise};
 use katakv_core::{AckLevel, RequestBody};
 use stateright::actor::{ActorModel, ActorModelAction};
 
@@ -53,7 +53,7 @@ pub(crate) const PROMISES: &[Promise] = &[
     },
 ];
 
-impl Told for ActorModel<Process> {
+impl Describe for ActorModel<Process> {
     const PROMISES: &[Promise] = PROMISES;
 
     fn choice(action: &Self::Action) -> Option<String> {
@@ -103,7 +103,7 @@ impl Told for ActorModel<Process> {
                 .iter_deliverable()
                 .filter_map(|sent| match sent.msg {
                     Msg::Pipeline(..) => None,
-                    Msg::Request(request) => Some(note(PORT, asking(request))),
+                    Msg::Request(request) => Some(note(PORT, request_text(request))),
                     Msg::Reply(reply) => Some(note(PARTITION, format!("replies “{reply}”"))),
                     Msg::Answers(answers, _) => {
                         let tokens = answers.iter().filter_map(|(_, token)| *token).next_back();
@@ -153,7 +153,7 @@ impl Told for ActorModel<Process> {
     }
 }
 
-fn asking(request: &RequestBody) -> String {
+fn request_text(request: &RequestBody) -> String {
     match request {
         RequestBody::AwaitLevel {
             at,
@@ -164,7 +164,7 @@ fn asking(request: &RequestBody) -> String {
     }
 }
 
-/// The state of an actor.
+/// Describes the state of the actor at index `lane`, as clauses without a subject.
 fn clauses(state: &ModelState, lane: usize) -> Vec<String> {
     match &*state.actor_states[lane] {
         State::Application(it) => vec![format!("has {:?} in Ann's token", Seen::of(it.token))],
@@ -192,7 +192,8 @@ fn named(Call { who, command, .. }: &Call) -> String {
     with_level(format!("{who:?}'s {command:?}"))
 }
 
-/// The names of generated tests have the short form of a command.
+/// Adds the word "level" to the text of a `SET`. The `Debug` text lacks it, because the names of generated
+/// tests use that short form.
 fn with_level(command: String) -> String {
     command.replace("SET a at ", "SET a at level ")
 }

@@ -28,7 +28,8 @@ use world::{REPLICAS, World};
 /// The replicas are the actors 0 to 2, and the world comes after them.
 const WORLD: usize = 3;
 
-/// The ticks of a run allow fewer elections. Beyond it, replicas hand the partition back and forth while no time passes.
+/// The highest epoch that a run may reach. A run has too few ticks for that many elections, so a higher epoch
+/// means that replicas hand the leadership back and forth while no time passes.
 const EPOCH_MAX: Epoch = Epoch(250);
 
 const NO_SUSPECT_VALUE: &str = "no value comes from a suspect store unless an operator has accepted that";
@@ -38,7 +39,7 @@ const ABLE_REPLICA_LEADS: &str = "a replica that can serve ends up leading, and 
 const HALT_ENDS: &str = "a halt ends with its fault";
 pub(crate) const LIVENESS: [&str; 2] = [ABLE_REPLICA_LEADS, HALT_ENDS];
 
-/// An actor.
+/// An actor of the replica model.
 #[derive(Clone)]
 pub enum Process {
     /// A node, with its rules and its first state.
@@ -111,7 +112,7 @@ pub fn model(rules: Rules) -> ActorModel<Process, Rules> {
         .within_boundary(|_, state| is_timely(state))
         .property(Always, NO_SUSPECT_VALUE, |model, state| {
             let answers = |node| is_suspect(state, node) && server(state, node).would_answer(model.cfg);
-            // The world has the truth before the replicas have, so only a state at rest counts.
+            // The world records an event before the replicas learn of it, so only a state at rest counts.
             !(world(state).is_choosing && REPLICAS.into_iter().any(answers))
         })
         .property(Always, NO_SUSPECT_SNAPSHOT, |_, state| {
@@ -132,7 +133,10 @@ pub fn model(rules: Rules) -> ActorModel<Process, Rules> {
             able.peek().is_none() || able.any(serves)
         })
         .property(Always, HALT_ENDS, |_, state| {
-            !world(state).has_settled() || !REPLICAS.into_iter().any(|node| halts_in_vain(state, node))
+            !world(state).has_settled()
+                || !REPLICAS
+                    .into_iter()
+                    .any(|node| is_halted_without_fault(state, node))
         })
         // These show that the properties do not hold merely because nothing happens.
         .property(Sometimes, "a halted leader hands over", |_, state| {
@@ -170,13 +174,14 @@ pub fn model(rules: Rules) -> ActorModel<Process, Rules> {
 
 type System = ActorModelState<Process>;
 
-/// Boundaries that allow only one fault or cure, and only two. The simplest counterexample lies in the first that has one.
+/// Smaller boundaries for the search: the first allows one fault or cure, and the second allows two. The
+/// simplest counterexample lies within the first boundary that contains any.
 pub(crate) const SIMPLER: [fn(&Rules, &System) -> bool; 2] = [
     |_, state| is_timely(state) && world(state).faults_and_cures() <= 1,
     |_, state| is_timely(state) && world(state).faults_and_cures() <= 2,
 ];
 
-/// Whether the world has waited for an empty network.
+/// Whether the state obeys the model's timing: the world chooses an event only when the network is empty.
 fn is_timely(state: &System) -> bool {
     !world(state).is_choosing || state.network.len() == 0
 }
@@ -207,7 +212,7 @@ fn is_voter(state: &System, node: NodeId) -> bool {
     server(state, node).node.membership().is_voter() && world(state).dead != Some(node)
 }
 
-fn halts_in_vain(state: &System, node: NodeId) -> bool {
+fn is_halted_without_fault(state: &System, node: NodeId) -> bool {
     is_voter(state, node) && fault(state, node).is_none() && has_halted(state, node)
 }
 

@@ -104,7 +104,7 @@ pub const MUTANTS: &[Mutant<dyn ReplicaRules + Sync>] = &[
     },
 ];
 
-/// Decides what to serve after this change of the facts.
+/// Rules that distort the facts with this function, and then decide correctly what to serve.
 struct Serves(fn(&mut Replica));
 
 impl ReplicaRules for Serves {
@@ -115,7 +115,7 @@ impl ReplicaRules for Serves {
     }
 }
 
-/// Decides whether to hand over after this change of the facts.
+/// Rules that distort the facts with this function, and then decide correctly whether to hand over.
 struct HandsOver(fn(&mut Leader));
 
 impl ReplicaRules for HandsOver {

@@ -12,15 +12,15 @@ use stateright::actor::ActorModelAction;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-/// The model once it has settled after an event.
+/// The state of the model once it has settled after an event.
 pub struct Settled {
     /// For each replica, whether it answers a stale read.
     pub answers: [bool; 3],
     /// The replicas of which one must lead and serve. Empty if the model promises no service.
     pub able: Vec<NodeId>,
-    /// The one of them that leads in the model.
+    /// The replica among `able` that leads in the model.
     pub leader: Option<NodeId>,
-    /// What is wrong with each replica.
+    /// The fault of each replica.
     pub faults: [Option<Fault>; 3],
     /// The node that has died.
     pub dead: Option<NodeId>,
@@ -28,7 +28,8 @@ pub struct Settled {
 
 /// Every sequence of faults and cures after which the world can do nothing more.
 fn all() -> Vec<Vec<Event>> {
-    let (mut open, mut paths) = (vec![(World::default(), Vec::new())], Vec::new());
+    let mut open = vec![(World::default(), Vec::new())];
+    let mut paths = Vec::new();
     while let Some((world, path)) = open.pop() {
         let mut events = world.events();
         events.retain(|event| !matches!(event, Event::Tick(_)));
@@ -44,8 +45,8 @@ fn all() -> Vec<Vec<Event>> {
     paths
 }
 
-/// A few of all paths. Together they have each fault first at the leader and first at a follower, each cure of each fault, and
-/// each fault beside a dead node.
+/// Selects a few paths that together cover these cases: each fault as the first event at the leader and at a
+/// follower, each cure of each fault, and each fault beside a dead node.
 pub fn covering() -> Vec<Vec<Event>> {
     let all = Vec::from_iter(all().into_iter().map(|path| (goals(&path), path)));
     let mut open = BTreeSet::from_iter(all.iter().flat_map(|(goals, _)| goals.clone()));
@@ -63,15 +64,16 @@ pub fn covering() -> Vec<Vec<Event>> {
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Goal {
-    /// The first event. n0 leads then, and n1 stands for both followers.
+    /// This event comes first in a path. n0 leads then, and n1 stands for both followers.
     First(Event),
-    /// The fault that a recovery, an acceptance or a rebuild meets, and which of these cures it is.
+    /// This cure (a recovery, an acceptance or a rebuild) is applied to a node with this fault.
     Cure(Option<Fault>, Event),
     BesideDeath(Fault),
 }
 
 fn goals(path: &[Event]) -> BTreeSet<Goal> {
-    let (mut world, mut goals) = (World::default(), BTreeSet::new());
+    let mut world = World::default();
+    let mut goals = BTreeSet::new();
     for (place, &event) in path.iter().enumerate() {
         let fault = |node: NodeId| world.faults[usize::from(node.0)];
         let any = REPLICAS[0];
@@ -94,7 +96,7 @@ fn goals(path: &[Event]) -> BTreeSet<Goal> {
     goals
 }
 
-/// What the model shows after each event of `path`.
+/// Runs `path` in the correct model, and returns the settled state after each event.
 pub fn follow(path: &[Event]) -> Vec<Settled> {
     let model = model(&Correct);
     let rest = |state| settle(&model, state, &mut Vec::new());

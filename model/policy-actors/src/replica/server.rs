@@ -1,5 +1,5 @@
-//! One node: a real replica, and the little that a server's worker adds. It gathers facts, asks the rules, and executes
-//! their answers.
+//! One node: a real replica, and the small part of a server's worker that the rules need. The node gathers
+//! facts, asks the rules, and executes their decisions.
 
 use super::store::FallibleStore;
 use super::world::{Event, Fault, REPLICAS};
@@ -21,18 +21,18 @@ pub(super) type Rules = &'static (dyn ReplicaRules + Sync);
 const KEY: &str = "key";
 /// The balancer wants this replica to lead.
 const PREFERRED: NodeId = NodeId(0);
-/// A leader whose log has hung for so long steps down, even if no transfer has failed.
+/// A leader whose log has hung for this long steps down, even if no transfer has failed.
 const ELECTION_MIN: Duration = Duration::from_secs(3);
-/// The worker ends a transfer after so long. Here that happens at the next tick.
+/// The server's worker ends a transfer after this time. In the model, that happens at the next tick.
 const PAUSE_MAX: Duration = Duration::from_millis(450);
-/// No rule tells older transfers apart.
+/// The cap on the age of a transfer. No rule distinguishes higher ages.
 const AGE_MAX: Duration = Duration::from_secs(2);
 const SECOND: Duration = Duration::from_secs(1);
 
-/// What travels to a node.
+/// A message to a node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Msg {
-    /// From the world.
+    /// An event from the world.
     Event(Event),
     /// A message of the protocol.
     Peer(Message),
@@ -44,7 +44,7 @@ pub enum Msg {
     Disconnected,
 }
 
-/// What a node tells its peers. It does not say that it has halted.
+/// The health that a node reports to its peers. The report does not say whether the node has halted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Report {
     is_sick: bool,
@@ -79,7 +79,8 @@ impl Server {
     /// Starts a node on a disk that has only these `records`.
     fn start(id: NodeId, records: Option<Record>) -> Server {
         let config = Config::new(id, REPLICAS, Limits::default());
-        let (log, store) = (MemLog::default(), FallibleStore::default());
+        let log = MemLog::default();
+        let store = FallibleStore::default();
         let node = katakv_core::recover(config, records, log, store, &mut Vec::new());
         let fit = Report {
             is_sick: false,
@@ -98,7 +99,8 @@ impl Server {
         }
     }
 
-    /// A cluster at rest that n0 leads. The logs are compacted, so a rebuilt replica needs a snapshot.
+    /// Returns a cluster at rest that n0 leads. The logs are compacted, so a rebuilt replica needs a
+    /// snapshot.
     pub(super) fn cluster() -> [Server; 3] {
         let mut servers = REPLICAS.map(|id| Server::start(id, None));
         let mut sent = Vec::new();
@@ -124,7 +126,7 @@ impl Server {
                 self.dead = Some(id);
                 return out.extend(self.node.peers().map(|peer| (peer, Msg::Disconnected)));
             }
-            (_, Msg::Event(event)) => self.undergo(rules, event, out),
+            (_, Msg::Event(event)) => self.handle_event(rules, event, out),
             (_, Msg::Increment) => {
                 let op = Op::Increment {
                     key: KEY.into(),
@@ -143,7 +145,7 @@ impl Server {
         self.look_after_replica(rules, false, out);
     }
 
-    fn undergo(&mut self, rules: Rules, event: Event, out: &mut Outbox) {
+    fn handle_event(&mut self, rules: Rules, event: Event, out: &mut Outbox) {
         let id = self.node.id();
         self.fault = match event {
             Event::Inject(_, fault) | Event::InjectAll(fault) => Some(fault),
@@ -168,7 +170,7 @@ impl Server {
         }
     }
 
-    /// The node examines itself, its timer fires, and it reviews its leadership.
+    /// Lets a second pass: the node checks its health, its timer fires, and it reviews its leadership.
     fn tick(&mut self, rules: Rules, out: &mut Outbox) {
         let id = self.node.id();
         self.sick_for = match self.fault {
@@ -230,7 +232,8 @@ impl Server {
 
     /// Gives the protocol one input, and executes the effects. A log that does not hang syncs at once.
     fn step(&mut self, rules: Rules, input: Input, out: &mut Outbox) {
-        let (has_led, mut effects) = (self.leads(), Vec::new());
+        let has_led = self.leads();
+        let mut effects = Vec::new();
         katakv_core::step(&Correct, &mut self.node, input, &mut effects);
         self.is_new_leader = self.leads() && (self.is_new_leader || !has_led);
         for effect in effects {
@@ -336,7 +339,8 @@ impl Server {
 
     /// Whether a client that asked now would get a value.
     pub(super) fn would_answer(&self, rules: Rules) -> bool {
-        let (mut node, mut effects) = (self.node.clone(), Vec::new());
+        let mut node = self.node.clone();
+        let mut effects = Vec::new();
         let read = request(RequestBody::StaleRead { key: KEY.into() });
         katakv_core::step(&Correct, &mut node, read, &mut effects);
         let is_value = |effect: &Effect| matches!(effect, Effect::Reply { reply, .. } if !matches!(reply, Reply::Refused(_)));

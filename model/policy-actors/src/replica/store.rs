@@ -81,7 +81,8 @@ impl Store for FallibleStore {
     }
 }
 
-/// [`Store::get`] must set this through a shared reference, and Stateright's states must be `Sync`.
+/// A `bool` with interior mutability. [`Store::get`] must set it through a shared reference, and it is atomic
+/// because Stateright's states must be `Sync`.
 #[derive(Debug, Default)]
 struct Flag(AtomicBool);
 

@@ -1,12 +1,12 @@
-//! The model's states and violations in words.
+//! Describes the model's states and violations in words.
 
 use super::server::Rules;
 use super::world::{Event, Fault, REPLICAS};
 use super::{
     ABLE_REPLICA_LEADS, HALT_ENDS, NO_SUSPECT_SNAPSHOT, NO_SUSPECT_VALUE, Process, System, can_serve,
-    halts_in_vain, has_endless_elections, is_snapshot, is_suspect, senders, server, world,
+    has_endless_elections, is_halted_without_fault, is_snapshot, is_suspect, senders, server, world,
 };
-use crate::tour::{Note, Promise, Told};
+use crate::tour::{Describe, Note, Promise};
 use katakv_core::{NodeId, Role, Store};
 use stateright::actor::{ActorModel, ActorModelAction};
 
@@ -36,7 +36,7 @@ pub(crate) const PROMISES: &[Promise] = &[
     },
 ];
 
-impl Told for ActorModel<Process, Rules> {
+impl Describe for ActorModel<Process, Rules> {
     const PROMISES: &[Promise] = PROMISES;
 
     fn choice(action: &Self::Action) -> Option<String> {
@@ -108,7 +108,7 @@ impl Told for ActorModel<Process, Rules> {
             }
             HALT_ENDS => format!(
                 "{} is still halted, although it has been able to read its store for {seconds} s",
-                nodes(&|node| halts_in_vain(state, node))
+                nodes(&|node| is_halted_without_fault(state, node))
             ),
             _ if has_endless_elections(state) => {
                 "the replicas hand the leadership back and forth without end".to_owned()
@@ -137,10 +137,11 @@ fn role(state: &System, id: NodeId) -> String {
     }
 }
 
-/// What is wrong with a living node, and what that means for reads.
+/// Describes the node's faults, and whether it answers reads. Returns `None` if the node is healthy or dead.
 fn health(rules: Rules, state: &System, id: NodeId) -> Option<String> {
     let server = server(state, id);
-    let (node, has_halted) = (&server.node, server.node.store().has_halted());
+    let node = &server.node;
+    let has_halted = server.node.store().has_halted();
     let fault = match server.fault {
         Some(Fault::Slow) => Some("slow log"),
         Some(Fault::Hung) => Some("hung log"),

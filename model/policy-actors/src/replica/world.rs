@@ -9,25 +9,26 @@ pub(super) const REPLICAS: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
 const INJECTIONS: u8 = 2;
 /// How many faults pass, are accepted, or are cured by a rebuild.
 const CURES: u8 = 1;
-/// So many ticks after the last other event, the leadership must have settled. Each replica gets one tick a second.
+/// The leadership must have settled this many ticks after the last other event. Each replica gets one tick a
+/// second.
 const TICKS_TO_SETTLE: u8 = 3 * 7;
-/// The run ends after so many. Until then the leader must stay.
+/// A run ends this many ticks after the last other event. Until then the leader must stay.
 const TICKS_MAX: u8 = TICKS_TO_SETTLE + 3;
 
-/// What is wrong with a replica. The faults before `Suspect` may pass.
+/// A fault of a replica. The faults before `Suspect` may end by themselves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Fault {
-    /// The syncs of its log crawl, but they end.
+    /// The replica's log syncs very slowly, but each sync ends.
     Slow,
-    /// Its log syncs nothing any more. A client then increments a key, so that a write is waiting.
+    /// The replica's log no longer syncs. A client then increments a key, so that a write is waiting.
     Hung,
-    /// Every read of its store fails.
+    /// Every read of the replica's store fails.
     Unreadable,
-    /// The same, and a client then increments a key. The replica halts at that entry.
+    /// The store is unreadable, and a client then increments a key. The replica halts at that entry.
     Halted,
-    /// The scrub finds that its store may hold outdated values.
+    /// The scrub finds that the replica's store may hold outdated values.
     Suspect,
-    /// The same, but an operator lets it serve.
+    /// The store is suspect, but an operator lets the replica serve.
     Accepted,
 }
 
@@ -42,9 +43,9 @@ pub enum Event {
     InjectAll(Fault),
     /// The node stops for good.
     Die(NodeId),
-    /// The node's fault passes.
+    /// The node's fault ends.
     Recover(NodeId),
-    /// The fault of every node passes.
+    /// The fault of every node ends.
     RecoverAll,
     /// No intact store is left, so an operator accepts that the node's values may be outdated.
     Accept(NodeId),
@@ -52,12 +53,12 @@ pub enum Event {
     Rebuild(NodeId),
 }
 
-/// What has happened so far.
+/// The state of the world actor: the faults, cures and ticks so far.
 #[derive(Clone, Debug, Default, PartialEq, Hash)]
 pub struct World {
     /// Whether the next step is an event.
     pub(super) is_choosing: bool,
-    /// The truth, which the properties check. The replicas know only their own fault.
+    /// The actual fault of each replica, which the properties use. A replica knows only its own fault.
     pub(super) faults: [Option<Fault>; 3],
     pub(super) dead: Option<NodeId>,
     injections: u8,
@@ -86,7 +87,8 @@ impl World {
     pub(super) fn events(&self) -> Vec<Event> {
         let mut events = Vec::from_iter((self.ticks < TICKS_MAX).then_some(Event::Tick(NodeId(self.turn))));
         // A fault may begin before any tick. A cure comes only at a whole second, to keep the search short.
-        let (may_inject, may_cure) = (self.injections < INJECTIONS, self.cures < CURES && self.turn == 0);
+        let may_inject = self.injections < INJECTIONS;
+        let may_cure = self.cures < CURES && self.turn == 0;
         let nodes = REPLICAS.into_iter().zip(self.faults);
         for (node, fault) in nodes.filter(|(node, _)| Some(*node) != self.dead) {
             if may_inject && self.dead.is_none() && fault.is_none_or(|it| it == Fault::Suspect) {

@@ -1,7 +1,9 @@
-//! The Redis port. It takes the steps of `impl/redis` in the same order, and the same [`ConnectionRules`] decide.
+//! The Redis port actor. It takes the same steps as `impl/redis` in the same order, and uses the same
+//! [`ConnectionRules`].
 //!
-//! The server's code is sequential, and waits for replies. So is this: [`Run`] executes a pipeline from its beginning with
-//! the replies so far, and stops at the first request that has none. After the next reply it runs again.
+//! The server's code is sequential, and waits for replies. To stay sequential too, [`Run`] executes a
+//! pipeline from its beginning with the replies so far, and stops at the first request that has no reply.
+//! After the next reply, the port runs the pipeline again.
 
 mod reads;
 
@@ -16,7 +18,7 @@ use std::slice;
 /// The port's state.
 #[derive(Clone, Debug, Default, PartialEq, Hash)]
 pub struct Port {
-    /// As it was before the present pipeline.
+    /// The connection's state from before the current pipeline.
     connection: Connection,
     /// The present pipeline, Ann's token in it, and the partition's replies so far.
     running: Option<(Pipeline, Seen, Vec<Reply>)>,
@@ -73,15 +75,15 @@ struct Run<'a> {
     rules: &'a dyn ConnectionRules,
     pipeline: &'a Pipeline,
     connection: Connection,
-    /// Each call with a token has a session of its own.
+    /// Ann's session for each call of the pipeline. Each call with a token has a session of its own.
     anns: Vec<User>,
     replies: slice::Iter<'a, Reply>,
 }
 
-/// The error is the request whose reply has yet to come.
-type Waits<T> = Result<T, RequestBody>;
+/// The result of a step that may have to wait. The error is the request whose reply has not arrived yet.
+type StepResult<T> = Result<T, RequestBody>;
 
-/// What a read has returned.
+/// The result of reading one key.
 #[derive(Clone)]
 struct Found {
     at: EntryId,
@@ -90,7 +92,7 @@ struct Found {
 }
 
 impl Run<'_> {
-    fn pipeline(&mut self) -> Waits<Vec<(Answer, Option<Seen>)>> {
+    fn pipeline(&mut self) -> StepResult<Vec<(Answer, Option<Seen>)>> {
         let calls = &self.pipeline.calls;
         let mut answers = Vec::new();
         while let rest @ [first, ..] = &calls[answers.len()..] {
@@ -119,8 +121,9 @@ impl Run<'_> {
     }
 
     /// Answers the first call, which writes, and those after it that share its entry.
-    fn write(&mut self, calls: &[Call]) -> Waits<Vec<Answer>> {
-        let (rules, level) = (self.rules, self.pipeline.level);
+    fn write(&mut self, calls: &[Call]) -> StepResult<Vec<Answer>> {
+        let rules = self.rules;
+        let level = self.pipeline.level;
         let first = &calls[0];
         if !rules.may_share_entry(self.user(first)) {
             return Ok(vec![self.write_alone(first, None)?]);
@@ -135,7 +138,7 @@ impl Run<'_> {
             .take_while(|call| fits(call) && rules.may_share_entry(self.user(call)));
         let calls = &calls[..=others.count()];
 
-        // A shared entry is read for and written without a session.
+        // The port uses no session to write a shared entry, or for the read before that write.
         let mut read = None;
         if first.command == Command::GetSet {
             let user = *self.user(first);
@@ -175,8 +178,9 @@ impl Run<'_> {
         Ok(answers)
     }
 
-    /// Writes an entry under the user's session, which first checks its position in doubt.
-    fn write_alone(&mut self, call: &Call, mut unchanged: Option<Condition>) -> Waits<Answer> {
+    /// Writes `call` in an entry of its own, under the user's session. If the session has a position in
+    /// doubt, a read first checks that the position is not lost.
+    fn write_alone(&mut self, call: &Call, mut unchanged: Option<Condition>) -> StepResult<Answer> {
         let mut value = None;
         if call.command == Command::GetSet {
             match self.read(call, true)? {
@@ -184,7 +188,8 @@ impl Run<'_> {
                 Err(range) => return Ok(Answer::Lost(range)),
             }
         }
-        let (seen, mut read) = (self.user(call).seen, Read::session());
+        let seen = self.user(call).seen;
+        let mut read = Read::session();
         if seen.in_doubt.is_some() {
             let reply = self.ask(read.request(&seen, A.into()))?;
             if let Next::Lost(range) = read.receive(&mut self.user(call).seen, &reply) {
@@ -205,21 +210,22 @@ impl Run<'_> {
         })
     }
 
-    fn watch(&mut self, call: &Call) -> Waits<Answer> {
+    fn watch(&mut self, call: &Call) -> StepResult<Answer> {
         let found = self.read(call, true)?;
         self.connection.watched = found.as_ref().ok().map(condition);
         Ok(found.map_or_else(Answer::Lost, |found| Answer::Done(found.at, None)))
     }
 
-    fn exec(&mut self, call: &Call) -> Waits<Answer> {
+    fn exec(&mut self, call: &Call) -> StepResult<Answer> {
         match self.connection.watched.take() {
             None => Ok(self.write(slice::from_ref(call))?.remove(0)),
             watched => self.write_alone(call, watched),
         }
     }
 
-    /// `WAIT` has no timeout here. It waits until each entry is committed, and then counts the copies.
-    fn wait(&mut self, call: &Call) -> Waits<Answer> {
+    /// Executes `WAIT`, which has no timeout in the model. Waits until each entry is committed, and then
+    /// counts the copies.
+    fn wait(&mut self, call: &Call) -> StepResult<Answer> {
         let writes = self
             .rules
             .awaited(&self.connection.positions, &self.connection.own);
@@ -233,7 +239,7 @@ impl Run<'_> {
             for &at in &awaited {
                 let copies = match self.ask(RequestBody::AwaitLevel { at, level })? {
                     Reply::Written { copies, .. } => Ok(copies),
-                    // The entry was no write of this connection.
+                    // The lost entry was not a write of this connection, so start again.
                     Reply::Lost(_) if writes.is_empty() => return self.wait(call),
                     Reply::Lost(range) => {
                         self.observe(call, Observation::AwaitedLost(range));
@@ -253,11 +259,12 @@ impl Run<'_> {
         Ok(Answer::Followers(followers))
     }
 
-    fn log_end(&mut self) -> Waits<EntryId> {
+    fn log_end(&mut self) -> StepResult<EntryId> {
         let Reply::Value { at, .. } = self.ask(RequestBody::LinearizableRead { key: A.into() })? else {
             unreachable!("the partition refuses nothing")
         };
-        let (mut search, level) = (self.rules.log_end(at), AckLevel::Leader);
+        let mut search = self.rules.log_end(at);
+        let level = AckLevel::Leader;
         while let Some(at) = search.question() {
             match self.ask(RequestBody::AwaitLevel { at, level })? {
                 Reply::Lost(_) => return self.log_end(),
@@ -274,12 +281,13 @@ impl Run<'_> {
         Answer::Ok
     }
 
-    /// Returns the entry and its copies, or the entry at which the condition has failed.
+    /// Sends a transaction. Returns its entry and the number of copies, or as an error the entry at which its
+    /// condition has failed.
     fn transact(
         &mut self,
         unchanged: Option<Condition>,
         value: Option<Bytes>,
-    ) -> Waits<Result<(EntryId, u8), EntryId>> {
+    ) -> StepResult<Result<(EntryId, u8), EntryId>> {
         let transaction = Transaction {
             conditions: Vec::from_iter(unchanged),
             ops: Vec::from_iter(value.map(|value| Op::Put { key: A.into(), value })),
@@ -296,7 +304,7 @@ impl Run<'_> {
         })
     }
 
-    fn ask(&mut self, request: RequestBody) -> Waits<Reply> {
+    fn ask(&mut self, request: RequestBody) -> StepResult<Reply> {
         self.replies.next().cloned().ok_or(request)
     }
 
@@ -340,7 +348,8 @@ fn condition(found: &Found) -> Condition {
 }
 
 impl Port {
-    /// What the port remembers from the pipelines so far, in a clause for each thing.
+    /// Describes what the port remembers from earlier pipelines, in three clauses: the minimum read position,
+    /// Bob's session, and the writes that `WAIT` covers.
     pub(super) fn memory(&self) -> [String; 3] {
         let Connection { positions, own, .. } = &self.connection;
         let min_read = match [A, B].map(|key| positions.min_read.of(None, &key.into())) {

@@ -1,6 +1,6 @@
 //! How the Redis port reads: one key, or the keys of several calls at the same time.
 
-use super::{Found, Run, Waits, value_of};
+use super::{Found, Run, StepResult, value_of};
 use crate::connection::vocabulary::{A, Answer, Call, Who};
 use katakv_core::session::{Next, Read, Token};
 use katakv_core::{LostRange, Reply, RequestBody};
@@ -10,18 +10,19 @@ use katakv_policy::connection::{Observation, SHARING_KEYS_MIN};
 type Fetched = (Result<Found, LostRange>, Token);
 
 impl Run<'_> {
-    pub(super) fn read(&mut self, call: &Call, at_leader: bool) -> Waits<Result<Found, LostRange>> {
+    pub(super) fn read(&mut self, call: &Call, at_leader: bool) -> StepResult<Result<Found, LostRange>> {
         let (found, seen) = self.fetch(call, at_leader)?;
         self.user(call).seen = seen;
         Ok(self.accept(call, found))
     }
 
-    /// Sends the reads at the same time, and accepts the replies in order. Answers as many of the first calls as it can.
-    pub(super) fn read_together(&mut self, calls: &[Call]) -> Waits<Vec<Answer>> {
+    /// Sends the reads at the same time, and accepts the replies in order. Returns the answers to the longest
+    /// prefix of `calls` that it can answer.
+    pub(super) fn read_together(&mut self, calls: &[Call]) -> StepResult<Vec<Answer>> {
         let at_leader = self.pipeline.reads_at_leader;
         let fetched = match self.fetch_together(calls)? {
             Some(fetched) => fetched,
-            None => Waits::from_iter(calls.iter().map(|call| self.fetch(call, at_leader)))?,
+            None => StepResult::from_iter(calls.iter().map(|call| self.fetch(call, at_leader)))?,
         };
         let mut answers = Vec::new();
         for (call, (found, seen)) in calls.iter().zip(fetched) {
@@ -45,8 +46,9 @@ impl Run<'_> {
         Ok(answers)
     }
 
-    /// Reads the keys with one request, if they have one session. `None` if they have to be read one by one.
-    fn fetch_together(&mut self, calls: &[Call]) -> Waits<Option<Vec<Fetched>>> {
+    /// Reads the keys with one request, if all calls use the same session. Returns `None` if the keys have to
+    /// be read one by one.
+    fn fetch_together(&mut self, calls: &[Call]) -> StepResult<Option<Vec<Fetched>>> {
         if calls.len() < SHARING_KEYS_MIN || calls.iter().any(|call| call.who == Who::Ann) {
             return Ok(None);
         }
@@ -70,8 +72,12 @@ impl Run<'_> {
         Ok(Some(found.into_iter().map(|found| (found, seen)).collect()))
     }
 
-    /// What the client library does for a linearizable read of several keys.
-    fn read_newest_keys(&mut self, seen: &mut Token, keys: &[&str]) -> Waits<Result<Vec<Found>, LostRange>> {
+    /// Reads several keys linearizably, in the same steps as the client library.
+    fn read_newest_keys(
+        &mut self,
+        seen: &mut Token,
+        keys: &[&str],
+    ) -> StepResult<Result<Vec<Found>, LostRange>> {
         let early = match self.read_keys(&mut seen.clone(), keys, Read::session())? {
             Ok(early) => early,
             lost => return Ok(lost),
@@ -86,9 +92,9 @@ impl Run<'_> {
         }
     }
 
-    /// Reads under a copy of the user's session, and again for as long as the result is below the minimum
-    /// read position.
-    fn fetch(&mut self, call: &Call, at_leader: bool) -> Waits<Fetched> {
+    /// Reads under a copy of the user's session. Repeats the read while the result is below the minimum read
+    /// position.
+    fn fetch(&mut self, call: &Call, at_leader: bool) -> StepResult<Fetched> {
         let mut seen = self.user(call).seen;
         let read = if at_leader {
             Read::leader_first()
@@ -120,19 +126,19 @@ impl Run<'_> {
         token: &mut Token,
         key: &str,
         read: Read,
-    ) -> Waits<Result<Found, LostRange>> {
+    ) -> StepResult<Result<Found, LostRange>> {
         Ok(self
             .read_keys(token, &[key], read)?
             .map(|mut found| found.remove(0)))
     }
 
-    /// What the client library does for a read: [`Read`] decides each step.
+    /// Reads `keys` as the client library does: [`Read`] decides each step.
     fn read_keys(
         &mut self,
         token: &mut Token,
         keys: &[&str],
         mut read: Read,
-    ) -> Waits<Result<Vec<Found>, LostRange>> {
+    ) -> StepResult<Result<Vec<Found>, LostRange>> {
         let mut first = None;
         let reply = loop {
             let reply = self.ask(match keys {
