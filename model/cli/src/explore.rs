@@ -59,7 +59,8 @@ pub fn explore(checker: &impl Checker<Cluster>, property: &'static str, port: u1
         .map_err(|error| error.to_string())
 }
 
-/// A shortest path to a discovery for the property called `name`. `None` if the search gives up, or no single state decides it.
+/// Searches for a shortest path to a discovery for the property called `name`. Returns `None` if the search
+/// gives up, or if no single state decides the property.
 fn shortest_path(cluster: &Cluster, name: &str) -> Option<Vec<Action>> {
     let search = |is_goal: &dyn Fn(&State) -> bool| {
         Some(shortest::search(cluster, shortest::UNIQUE_MAX, is_goal).found?.0)
@@ -75,11 +76,12 @@ fn shortest_path(cluster: &Cluster, name: &str) -> Option<Vec<Action>> {
     search(&|state| properties::violated(cluster, state) & bits != 0)
 }
 
-/// Expressions, and the names of a user's properties.
+/// A [`Language`] that accepts the names of a user's properties as well as CEL expressions.
 struct OwnProperties(Vec<Property<Cluster>>);
 
 impl OwnProperties {
-    /// The Explorer must check all of them, or it would say "Safety holds" in spite of one.
+    /// The user's `Always` properties. The Explorer must check all of them, or it could say "Safety holds"
+    /// although one is violated.
     fn invariants(&self) -> Own {
         let invariants = self.0.iter().filter(|it| it.expectation == Expectation::Always);
         Own {
@@ -113,7 +115,8 @@ impl Language for OwnProperties {
     }
 }
 
-/// It switches off no reduction, because the user's scope says which ones are on.
+/// A user's Stateright property as a [`Condition`]. It switches off no reduction, because the user's scope
+/// says which ones are on.
 struct OwnProperty {
     property: Property<Cluster>,
     is_negated: bool,

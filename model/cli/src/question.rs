@@ -13,12 +13,12 @@ use std::time::Duration;
 #[doc(inline)]
 pub use find::Answer;
 
-/// What is wrong with a question, and what to do.
+/// An error that says what is wrong with a question, and how to correct it.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct QuestionError(String);
 
-/// What to look for.
+/// A query for a state that a search should reach.
 pub struct Question {
     asks: Asks,
 }
@@ -67,8 +67,8 @@ impl Question {
         Ok(found.paths.into_iter().next().map_or(found.end, Answer::Found))
     }
 
-    /// The same for `count` paths, within the constraints of `own`, which gets the question as a property.
-    /// Also returns the scope as it was searched.
+    /// Like [`Question::ask`], but searches for `count` paths within the constraints of `own`. An expression
+    /// is added to `own` as a property. Also returns the scope as it was searched.
     pub fn ask_within(
         &self,
         cluster: Cluster,

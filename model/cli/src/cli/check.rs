@@ -57,7 +57,8 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     args.then.show.check(&scopes)?;
     args.then.handle_interrupts();
     let (mut reports, own) = check_safety(args, &scopes, &selection, &prefix, trigger, options)?;
-    let (mut outcomes, mut progress) = (own.always, Progress::new());
+    let mut outcomes = own.always;
+    let mut progress = Progress::new();
     let always = outcomes.len();
     for property in &liveness {
         for (scope, chosen) in scopes.iter().zip(chosen) {
@@ -74,7 +75,8 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         }
     }
     let violations = Results::with_paths(&reports).into_iter().filter_map(|place| {
-        let (report, chosen) = (&reports[place], &chosen[place]);
+        let report = &reports[place];
+        let chosen = &chosen[place];
         let mut path = claimed(report)?;
         keep_budgets(&mut path, chosen);
         Some(path)
@@ -177,9 +179,10 @@ fn claimed(report: &ScopeReport) -> Option<Claimed> {
     Some(trace.into())
 }
 
-/// Prints a violation while the search goes on with other properties. The path is in comments, because the
-/// lines of the table follow it, and the whole output is a file of traces. Beside JSON it goes to stderr.
-fn tell_early(args: &Args, violation: &Outcome) {
+/// Prints a violation while the search goes on with other properties. The path is printed as comments,
+/// because the lines of the table follow it, and the whole output must be a valid trace file. With `--json`,
+/// the text goes to stderr.
+fn print_early(args: &Args, violation: &Outcome) {
     let path = violation
         .path
         .clone()
@@ -222,13 +225,14 @@ fn check_safety(
         // Each scope has to exercise the expressions by itself.
         let mut own = args.own.own(scopes).expect("they were read before");
         own.from = prefix.steps();
-        let tell = |violation: &Outcome| tell_early(args, violation);
-        // Other bounds lift a scope's witnesses, but the verdict on a guarantee asks which of them have occurred.
+        let on_violation = |violation: &Outcome| print_early(args, violation);
+        // Changing a scope's bounds clears its required witnesses. Restore them, because the verdict on a
+        // guarantee asks which of them have occurred.
         let is_lifted = scope.shows.is_empty() && selection.guarantees.iter().any(|it| it.has(&scope));
         if let Some(built_in) = scopes::find(scope.root_name()).filter(|_| is_lifted) {
             scope.shows = built_in.shows;
         }
-        check_own::run(scope, prefix.mutant, own, options, progress, tell)
+        check_own::run(scope, prefix.mutant, own, options, progress, on_violation)
             .map(|(mut report, found)| {
                 is_decided.fetch_or(!report.violated.is_empty(), Ordering::Relaxed);
                 report.missing.retain(|_| !is_lifted);
@@ -261,7 +265,8 @@ fn check_safety(
             }
         },
     );
-    let (mut reports, mut all) = (Vec::new(), OwnReport::default());
+    let mut reports = Vec::new();
+    let mut all = OwnReport::default();
     for (result, chosen) in results.into_iter().zip(&selection.scopes) {
         let (report, mut found) = result.map_err(|problem| error(USAGE, problem))?;
         for path in found.always.iter_mut().flat_map(|outcome| &mut outcome.path) {

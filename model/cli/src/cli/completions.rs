@@ -1,4 +1,4 @@
-//! `completions`.
+//! The `completions` command, which prints a completion script for a shell.
 
 use clap::CommandFactory;
 use clap_complete::Shell;

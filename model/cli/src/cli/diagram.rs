@@ -1,4 +1,4 @@
-//! `diagram`.
+//! The `diagram` command, which draws a trace or writes it in another format.
 
 use super::output::{Output, Show, note_servers};
 use super::scope_args::{Limits, With};

@@ -1,4 +1,4 @@
-//! `explore`.
+//! The `explore` command, which serves the Explorer.
 
 use super::output::{Path, Show, is_rereadable};
 use super::own_args::OwnArgs;
@@ -165,7 +165,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Serves until the process ends.
+/// Serves the Explorer at the end of `path`, until the process ends.
 pub(super) fn serve(
     path: Path,
     own: &Own,
@@ -206,7 +206,7 @@ pub(super) fn serve(
     })
 }
 
-/// The path to the state on which the Explorer opens, and a sentence about it; or the exit code.
+/// Returns the path to the state on which the Explorer opens, and a sentence about that path.
 fn target(args: &Args, test: Option<&Test>) -> Result<(Path, String), ExitCode> {
     if let Some(test) = test {
         args.limits.limit_process();
@@ -240,7 +240,7 @@ fn target(args: &Args, test: Option<&Test>) -> Result<(Path, String), ExitCode> 
         let about = "It opens at the start. Every possible action is a link.";
         return Ok((beginning()?, about.into()));
     };
-    // In a large scope this takes a while.
+    // In a large scope the search for a counterexample takes a while, so show its progress.
     let progress = ParallelProgress::new(shortest::UNIQUE_MAX, "states at most, for a counterexample");
     let cluster = Cluster::new(scope, mutant.rules);
     let golden = trace_source::golden_counterexample(mutant).filter(|trace| trace.scope == scope.name);
@@ -254,7 +254,8 @@ fn target(args: &Args, test: Option<&Test>) -> Result<(Path, String), ExitCode> 
     };
     let counterexample = golden.map(Claimed::from).or_else(search);
     progress.clear();
-    let (name, description) = (mutant.name, mutant.description);
+    let name = mutant.name;
+    let description = mutant.description;
     Ok(match counterexample {
         Some(claimed) => {
             let steps = claimed.trace.steps.len();
@@ -262,7 +263,8 @@ fn target(args: &Args, test: Option<&Test>) -> Result<(Path, String), ExitCode> 
             (args.show.explain(claimed)?, about)
         }
         None => {
-            let (own, caught_by) = (mutant.scope, mutant.caught_by.name());
+            let own = mutant.scope;
+            let caught_by = mutant.caught_by.name();
             let instead = mutant_search::without_counterexample(mutant)
                 .unwrap_or_else(|| format!("In the scope {own} it is caught by: {caught_by}."));
             let about = format!(

@@ -1,4 +1,4 @@
-//! `find`.
+//! The `find` command, which searches for the shortest path to a state.
 
 use super::onward::Prefix;
 use super::output::{Path, Then};
@@ -178,7 +178,11 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
             );
             (NOT_EXHAUSTED, "not exhausted", text)
         }
-        _ => (0, "found", told(&found, &paths, args.count.into(), &restriction)),
+        _ => (
+            0,
+            "found",
+            paths_text(&found, &paths, args.count.into(), &restriction),
+        ),
     };
     if args.json {
         let traces = Vec::from_iter(paths.iter().map(|path| &path.explained.claimed));
@@ -195,8 +199,8 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     Ok(interrupt::code().unwrap_or(code.into()))
 }
 
-/// The paths, each below a title, so that the text is a file of traces.
-fn told(found: &Paths, paths: &[Path], wanted: usize, restriction: &str) -> String {
+/// Renders the paths, each below a title, so that the text is a valid trace file.
+fn paths_text(found: &Paths, paths: &[Path], wanted: usize, restriction: &str) -> String {
     let count = paths.len();
     let mut text = match &found.end {
         _ if count == wanted => String::new(),

@@ -1,4 +1,4 @@
-//! `golden`.
+//! The `golden` command, which writes or checks the golden traces and their pictures.
 
 use super::{FAILURE, error};
 use katakv_model_process::terminal::{Progress, note, say};
@@ -35,7 +35,8 @@ pub(crate) fn run(args: &Args) -> ExitCode {
         return error(FAILURE, format_args!("there is no folder {specs}. {next}"));
     }
     let mut progress = Progress::new();
-    let (expected, present) = (golden::expected(), golden::present(&args.specs));
+    let expected = golden::expected();
+    let present = golden::present(&args.specs);
     let is_wanted = |path: &Path| !args.missing || !present.contains(path);
     let files = golden::files(is_wanted, |name| {
         progress.show(|| format!("searching the shortest traces: {name}"));

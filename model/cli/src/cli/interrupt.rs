@@ -1,13 +1,13 @@
-//! Ctrl-C.
+//! Handles Ctrl-C.
 
 use katakv_model_process::interrupt;
 use katakv_model_process::terminal::note;
 use std::process::ExitCode;
 
-/// As shells have it: 128 and the number of the signal.
+/// The exit code after Ctrl-C. Shells use 128 plus the number of the signal.
 const INTERRUPTED: u8 = 130;
 
-/// Ctrl-C prints `message` and ends the process.
+/// Makes Ctrl-C print `message` and end the process.
 pub(crate) fn ends_with(message: &'static str) {
     // If no handler can be set, Ctrl-C ends the process without the message.
     let _ = ctrlc::set_handler(move || {
@@ -16,7 +16,7 @@ pub(crate) fn ends_with(message: &'static str) {
     });
 }
 
-/// Ctrl-C stops the search, and the results so far are printed. A second one ends the process.
+/// Makes Ctrl-C stop the search, so that the results so far are printed. A second Ctrl-C ends the process.
 pub(crate) fn ends_early() {
     let _ = ctrlc::set_handler(|| {
         if interrupt::request() {

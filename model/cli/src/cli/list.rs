@@ -1,4 +1,4 @@
-//! `scopes` and `properties`.
+//! The `scopes` and `properties` commands, which list the built-in definitions.
 
 use katakv_model_actors::properties::witnesses;
 use katakv_model_actors::{Scope, ScopeSet, properties, scopes};
@@ -25,7 +25,8 @@ pub(crate) fn scopes() -> ExitCode {
     ExitCode::SUCCESS
 }
 
-/// `keys.txt` explains each key in a comment, and has the key alone on the line below.
+/// Prints the keys of a scope with their default values. `keys.txt` explains each key in a comment, and has
+/// the key alone on the line below.
 pub(crate) fn keys() -> ExitCode {
     let fields = Scope::BASE.fields();
     for line in include_str!("keys.txt").lines() {
@@ -77,7 +78,8 @@ pub(crate) fn properties() -> ExitCode {
     }
     say("Mutants:\n");
     for mutant in mutants::ALL {
-        let (scope, name) = (mutant.scope, mutant.caught_by.name());
+        let scope = mutant.scope;
+        let name = mutant.caught_by.name();
         let caught = match mutant.caught_by {
             CaughtBy::Stuck | CaughtBy::Properties(_) => format!("caught in {scope} by: {name}"),
             CaughtBy::Witness(_) => format!("caught in {scope}, because this never happens: {name}"),

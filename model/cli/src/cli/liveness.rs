@@ -1,4 +1,4 @@
-//! `liveness`.
+//! The `liveness` command, which checks that the cluster makes progress in every fair run.
 
 use super::onward::Prefix;
 use super::output::Then;
@@ -104,7 +104,8 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     };
     args.then.show.check(&scopes)?;
     args.then.handle_interrupts();
-    let (mut progress, mut found) = (Progress::new(), Vec::new());
+    let mut progress = Progress::new();
+    let mut found = Vec::new();
     for ((property, scope), original) in properties.into_iter().zip(scopes).zip(&originals) {
         let outcome = property.property().check_with(
             args.limits.on(scope),

@@ -1,4 +1,4 @@
-//! `mix`.
+//! The `mix` command, which checks features and faults in combination.
 
 use super::output::Then;
 use super::{USAGE, error, interrupt, mutant, own_args};
@@ -97,11 +97,12 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         fs::write(file, lines)
             .map_err(|why| error(USAGE, format_args!("cannot write {}: {why}", file.display())))
     };
-    // Now, and not after an hour.
+    // Write the file now, so that an error does not appear only after an hour of searching.
     write_samples(&[])?;
     args.then.show.check(&[])?;
     args.then.handle_interrupts();
-    let (mut progress, mut paths) = (Progress::new(), Vec::new());
+    let mut progress = Progress::new();
+    let mut paths = Vec::new();
     let show_progress = &mut |line| progress.show(|| line);
     let (verdict, text, json) = if let Some(names) = &args.mutants {
         let chosen = match names.is_empty() {

@@ -148,7 +148,7 @@ fn mutant(name: &str) -> Result<&'static Mutant, ExitCode> {
     katakv_model_mutants::find(name).ok_or_else(|| no_such("mutant", name, &known()))
 }
 
-/// A mutant or a property.
+/// Reports an `unknown` name of a mutant or a property, and suggests one of the `known` names.
 fn no_such(what: &str, unknown: &str, known: &[&str]) -> ExitCode {
     error(
         USAGE,

@@ -1,4 +1,4 @@
-//! `mutants`.
+//! The `mutants` command, which checks that each mutant is caught.
 
 mod harm;
 
@@ -157,7 +157,8 @@ fn until(mutants: &[&'static Mutant], name: &str, show: &Show) -> Result<ExitCod
 
 /// Prints where each mutant first leaves the proved protocol.
 fn refinement(results: &[MutantResult], with_traces: bool) {
-    let (mut caught, mut earlier) = (0, Vec::new());
+    let mut caught = 0;
+    let mut earlier = Vec::new();
     say(format_args!(
         "{:<34} {:>8} {:>10}",
         "mutant", "property", "refinement"
@@ -165,11 +166,9 @@ fn refinement(results: &[MutantResult], with_traces: bool) {
     let steps = |trace: Option<&Trace>| trace.map_or("-".to_owned(), |trace| trace.steps.len().to_string());
     for result in results.iter().take_while(|_| !is_interrupted()) {
         let (trace, how) = mutant_search::departure(result).unzip();
-        let (name, own, refined) = (
-            result.mutant.name,
-            steps(result.trace.as_ref()),
-            steps(trace.as_ref()),
-        );
+        let name = result.mutant.name;
+        let own = steps(result.trace.as_ref());
+        let refined = steps(trace.as_ref());
         say(format!("{name:<34} {own:>8} {refined:>10}  {}", how.unwrap_or_default()).trim_end());
         let Some(trace) = trace else { continue };
         if with_traces {
@@ -214,9 +213,10 @@ fn search_mutants(mutants: &[&'static Mutant]) -> Vec<MutantResult> {
     results
 }
 
-/// The steps to where a mutant is caught, and the reasons.
+/// Renders the steps that lead to where a mutant is caught, and the reasons.
 fn counterexample(result: &MutantResult, show: &Show) -> Result<String, ExitCode> {
-    let (mutant, mut reasons) = (result.mutant, Vec::new());
+    let mutant = result.mutant;
+    let mut reasons = Vec::new();
     let mut text = title(mutant) + "\n";
     if let Some(trace) = &result.trace {
         text += &show.explain(trace.clone().into())?.explained.text();

@@ -1,4 +1,4 @@
-//! `--from`: a search that begins at the end of a trace.
+//! The flag `--from`, which begins a search at the end of a trace.
 
 use super::scope_args::Limits;
 use super::{USAGE, error};
@@ -21,7 +21,7 @@ pub(super) struct Prefix {
 }
 
 impl Prefix {
-    /// `from` is a file, whose first trace counts, or a mutant, whose counterexample does.
+    /// Loads the trace that `from` names: the first trace of a file, or the counterexample of a mutant.
     pub(super) fn new(from: Option<&str>, mutant: Option<&str>, limits: &Limits) -> Result<Prefix, ExitCode> {
         let read = |name| limits.load(name, || trace_source::with_claim(name, None, 0));
         let claimed = from.map(read).transpose();
@@ -65,12 +65,12 @@ impl Prefix {
             .map_or(Vec::new(), |trace| trace.steps.clone())
     }
 
-    /// `scope` with budgets that count from the end of the trace.
+    /// Returns `scope` with budgets that count from the end of the trace.
     pub(super) fn scope(&self, scope: Scope) -> Result<Scope, ExitCode> {
         self.raised(scope).map_err(|problem| error(USAGE, problem))
     }
 
-    /// As [`Prefix::scope`]. A scope that cannot follow the trace stays as it is.
+    /// Like [`Prefix::scope`], but returns `scope` unchanged if it cannot follow the trace.
     pub(super) fn as_searched(&self, scope: Scope) -> Scope {
         self.raised(scope).unwrap_or(scope)
     }

@@ -1,4 +1,5 @@
-//! What becomes of a path: it is explained, written to a file whose name says in which form, and opened in the Explorer.
+//! Handles a path that a search has found: explains it, writes it to a file, and opens it in the Explorer.
+//! The file's extension selects the format.
 
 use super::{FAILURE, USAGE, error, explore, interrupt};
 use katakv_model::expression::Cel;
@@ -20,7 +21,8 @@ pub(super) fn is_rereadable(name: &str) -> bool {
     std::fs::metadata(name).is_ok_and(|it| it.is_file() && it.len() < SAVED_BYTES_MAX)
 }
 
-/// Says if the file `name` has a run on whole servers, of which the model can show only the beginning.
+/// Prints a note if the file `name` describes a run on whole servers, because the model can show only the
+/// beginning of that run.
 pub(super) fn note_servers(name: &str) {
     let mut setup = None;
     if is_rereadable(name) {
@@ -64,7 +66,7 @@ pub(super) struct Show {
 }
 
 impl Show {
-    /// Finds a slip now, and not after the search.
+    /// Checks the expressions of `--show`, so that a mistake is reported before the search and not after it.
     pub(super) fn check(&self, scopes: &[Scope]) -> Result<(), ExitCode> {
         let mut values = self.show.iter().map(|text| Cel(scopes).value(text));
         values.try_for_each(|value| value.map(drop).map_err(|problem| error(USAGE, problem)))
@@ -80,7 +82,7 @@ impl Show {
         Ok(Path { explainer, explained })
     }
 
-    /// Explains the path of each outcome that has one. Returns them, counterexamples first.
+    /// Explains the path of each outcome that has one. Returns these paths, counterexamples first.
     pub(super) fn explain_all(&self, outcomes: &mut [Outcome]) -> Result<Vec<Path>, ExitCode> {
         let mut paths = Vec::new();
         for outcome in outcomes {
@@ -114,7 +116,8 @@ pub(super) struct Then {
 }
 
 impl Then {
-    /// Says what Ctrl-C does from now on.
+    /// Sets the handler for Ctrl-C. With `--explore` it ends the process, and otherwise it only stops the
+    /// search.
     pub(super) fn handle_interrupts(&self) {
         if self.explore {
             interrupt::ends_with("it is stopped");
@@ -123,7 +126,8 @@ impl Then {
         }
     }
 
-    /// Writes all of `paths`, and serves the first one until the process ends.
+    /// Writes all `paths` if `--output` is given. With `--explore`, then serves the first one until the
+    /// process ends.
     pub(super) fn with_all(&self, paths: Vec<Path>, own: &Own) -> Result<(), ExitCode> {
         let Some(first) = paths.first() else {
             if self.explore || self.output.is_some() {
@@ -155,7 +159,7 @@ impl Then {
         )
     }
 
-    /// Writes the first of `paths`, and serves it until the process ends. `own` are the constraints of the search.
+    /// Like [`Then::with_all`], but only for the first of `paths`. `own` has the constraints of the search.
     pub(super) fn with_first(
         &self,
         paths: impl IntoIterator<Item = Path>,
@@ -198,8 +202,8 @@ impl Output {
         self.write_all(std::slice::from_ref(path))
     }
 
-    /// A file of text or of JSON holds all paths. In the other forms, the second path goes to `NAME-2.svg`,
-    /// and so on.
+    /// Writes `paths`. A `.trace` or `.json` file holds all of them. In the other formats, the second path
+    /// goes to `NAME-2.svg`, and so on.
     fn write_all(&self, paths: &[Path]) -> Result<(), ExitCode> {
         let text = |path| (self.form)(path).map_err(|problem| error(FAILURE, problem));
         let (paths_per_file, separator) = match self.ending {

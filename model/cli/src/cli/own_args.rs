@@ -1,4 +1,4 @@
-//! The flags with a user's own expressions.
+//! The flags that take a user's own expressions.
 
 use super::{USAGE, error};
 use katakv_model::expression::Cel;
@@ -7,7 +7,7 @@ use katakv_model_search::liveness::Liveness;
 use katakv_model_search::own::{Language, Own};
 use std::process::ExitCode;
 
-/// The expressions, checked for `scopes`.
+/// Compiles the expressions of `--always` and `--only`, and checks them for `scopes`.
 pub(super) fn own(always: &[String], only: &[String], scopes: &[Scope]) -> Result<Own, ExitCode> {
     let all = |texts: &[String]| {
         texts
@@ -26,7 +26,8 @@ pub(super) fn own(always: &[String], only: &[String], scopes: &[Scope]) -> Resul
     })
 }
 
-/// A sentence on an expression that asks for steps of the kind "write" or "read", where a client actor writes.
+/// Returns a hint if an expression asks for steps of the kind "write" or "read" in a scope with a writing
+/// client actor. That actor's requests are steps of another kind.
 pub(super) fn client_steps_hint<'a>(
     mut texts: impl Iterator<Item = &'a String>,
     scopes: &[Scope],

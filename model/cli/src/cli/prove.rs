@@ -1,4 +1,4 @@
-//! `prove`.
+//! The `prove` command, which proves the abstract protocol with z3.
 
 use super::{FAILURE, NOT_EXHAUSTED, USAGE, error};
 use katakv_model_process::suggest;
@@ -116,7 +116,8 @@ fn chosen(args: &Args, name: Option<&str>) -> Result<Vec<WrongProtocol>, ExitCod
 }
 
 fn refute(args: &Args, chosen: &[WrongProtocol]) -> Result<ExitCode, ExitCode> {
-    let (mut results, mut holds) = (Vec::new(), true);
+    let mut results = Vec::new();
+    let mut holds = true;
     for wrong in chosen {
         let found = wrong.refute().map_err(failed)?;
         let WrongProtocol {

@@ -19,7 +19,7 @@ impl With {
         !self.with.is_empty()
     }
 
-    /// The name that `scope` has with these bounds, or its own if they contradict it.
+    /// The name that `scope` has with these bounds, or its unchanged name if the bounds contradict the scope.
     pub(super) fn name_of(&self, scope: &Scope) -> &'static str {
         scopes::with(*scope, &self.with.join(",")).map_or(scope.name, |changed| changed.name)
     }
@@ -28,7 +28,7 @@ impl With {
         self.scope_for(name_or_file, |scope| scope)
     }
 
-    /// [`Selection::with`] explains `as_searched`.
+    /// Loads a scope, and applies these bounds to it. [`Selection::with`] explains `as_searched`.
     pub(super) fn scope_for(
         &self,
         name_or_file: &str,
@@ -73,7 +73,8 @@ impl Limits {
         Scope { stop, ..scope }
     }
 
-    /// Reads or searches the trace called `name`. The process ends if that exceeds a limit.
+    /// Runs `load`, which reads or searches for the trace called `name`. Ends the process if that exceeds a
+    /// limit.
     pub(super) fn load<T>(&self, name: &str, load: impl FnOnce() -> T) -> T {
         watchdog::within(self.on(Scope::BASE).stop, name, NOT_EXHAUSTED, load)
     }

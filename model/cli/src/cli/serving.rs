@@ -1,4 +1,4 @@
-//! `serving`.
+//! The `serving` command, which checks the two models of the server's own rules.
 
 mod page;
 
@@ -89,7 +89,8 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
 }
 
 fn search(subject: Subject, mutant: Option<&str>) -> Outcome {
-    let (name, mut progress) = (mutant.unwrap_or(subject.name()), Progress::new());
+    let name = mutant.unwrap_or(subject.name());
+    let mut progress = Progress::new();
     let outcome = subject.check(mutant, &mut |states| {
         progress.show(|| format!("{name}: {} states", grouped(states)));
     });
@@ -112,7 +113,8 @@ fn is_caught(subject: Subject, mutant: &Mutant<()>) -> bool {
 }
 
 fn print(subject: Subject, mutant: Option<&str>, outcome: &Outcome, explores: bool) -> Verdict {
-    let (name, finding) = (subject.name(), &outcome.finding);
+    let name = subject.name();
+    let finding = &outcome.finding;
     let about = format!(
         "{name} ({}; part of {})",
         subject.description(),

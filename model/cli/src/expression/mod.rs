@@ -27,7 +27,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, LazyLock};
 use std::thread;
 use std::time::Duration;
-use typing::{Kind, Sight};
+use typing::{Kind, Visibility};
 use web_time::Instant;
 
 const BYTES_MAX: usize = 1_000;
@@ -37,7 +37,7 @@ const LOOPS_MAX: usize = 6;
 const COMMAS_MAX: usize = 24;
 const LOOPS: [&str; 4] = [".all", ".exists", ".map", ".filter"];
 
-/// How many results are remembered.
+/// The number of slots in the [`RESULTS`] cache.
 const SLOTS: usize = 1 << 19;
 
 /// A cache of evaluation results. Each slot holds a hash of an evaluation's inputs, with the result in the
@@ -49,7 +49,7 @@ static NEXT_ID: AtomicU64 = AtomicU64::new(0);
 
 static FUNCTIONS: LazyLock<Arc<cel::Env>> = LazyLock::new(|| Arc::new(cel::Env::stdlib()));
 
-/// Reads expressions, and checks them for these scopes, or for any scope if there is none.
+/// The language CEL. It checks each expression for these scopes, or for any scope if the list is empty.
 pub struct Cel<'a>(pub &'a [Scope]);
 
 impl Language for Cel<'_> {
@@ -66,22 +66,22 @@ impl Language for Cel<'_> {
     fn value(&self, text: &str) -> Result<Shown, String> {
         let expression = Expression::of_kind(text, self.0, &[], Kind::Any)?;
         Ok(Arc::new(move |moment| {
-            // A whole node may be shown, so it has every field.
+            // The expression may show a whole node, so compute every field.
             let value = expression.resolve(expression.values(moment, |_| true), moment.time)?;
             Ok(why::written(&value))
         }))
     }
 }
 
-/// An expression whose names, types and words are right.
+/// A parsed expression that has passed the check of its names, types and string constants.
 pub struct Expression {
     text: String,
     parsed: IdedExpr,
     probed: IdedExpr,
     depth: usize,
     variables: Vec<String>,
-    sight: Sight,
-    /// Whether it may see more of the last step than its kind.
+    visibility: Visibility,
+    /// Whether the expression may read more of the last step than its kind.
     sees_whole_step: bool,
     is_negated: bool,
     /// The text of each part that can be skipped, and whether an evaluation has reached it.
@@ -91,8 +91,8 @@ pub struct Expression {
 }
 
 impl Expression {
-    /// Parses `text`, and checks it for `scopes`, or for any scope if there is none. If it is words and no expression, the error
-    /// suggests one of `names`.
+    /// Parses `text`, and checks it for `scopes`, or for any scope if there is none. If `text` looks like a
+    /// name instead of an expression, the error suggests one of `names`.
     pub fn new(text: &str, scopes: &[Scope], names: &[&str]) -> Result<Expression, String> {
         Expression::of_kind(text, scopes, names, Kind::Condition)
     }
@@ -128,13 +128,14 @@ impl Expression {
                 }
             })?;
         let types = variables::types(scopes);
-        let sight = typing::check(&parsed, types.clone(), kind)?;
+        let visibility = typing::check(&parsed, types.clone(), kind)?;
         let variables = types
             .into_iter()
             .map(|(name, _)| name)
             .filter(|name| parsed.references().has_variable(name))
             .collect();
-        let (mut probed, mut probes) = (parsed.clone(), Vec::new());
+        let mut probed = parsed.clone();
+        let mut probes = Vec::new();
         let depth = parts::add_probes(&mut probed, &mut probes);
         Ok(Expression {
             text: text.to_owned(),
@@ -143,7 +144,7 @@ impl Expression {
             sees_whole_step: text.replace("last.kind", "").contains("last"),
             depth,
             variables,
-            sight,
+            visibility,
             is_negated: false,
             probes: probes
                 .into_iter()
@@ -176,8 +177,8 @@ impl Expression {
     ///   the states before and after a step.
     /// - The pruning of messages and deliveries without effect, if the expression reads `before` or
     ///   `messages`, or if `sees_deliveries` is set.
-    fn switch_off(&self, scope: &mut Scope, sees_deliveries: bool) {
-        scope.symmetry &= !self.sight.tells_apart && !self.sees_before();
+    fn disable_reductions(&self, scope: &mut Scope, sees_deliveries: bool) {
+        scope.symmetry &= !self.visibility.tells_apart && !self.sees_before();
         if sees_deliveries || self.sees_before() || self.sees("messages") {
             // `scopes::with` adds both settings to the scope's name, so a trace replays with them. It also
             // clears `shows`, the situations that a search must reach, so restore that list.
@@ -189,13 +190,13 @@ impl Expression {
         }
     }
 
-    /// The digest of all that it can see.
+    /// Hashes everything that the expression can read at `moment`.
     fn digest(&self, moment: &Moment<'_>) -> u64 {
         let cluster = moment.cluster;
         let sees_messages = self.text.contains("messages");
         let of_state = |Moment { state, away, .. }: &Moment<'_>| {
             let in_flight = sees_messages.then(|| {
-                // The digest of a flagged state says nothing about it.
+                // The digest of a flagged state says nothing about its messages, so hash them too.
                 let whole = state
                     .is_flagged()
                     .then(|| Vec::from_iter(state.network().envelopes().map(ToString::to_string)));
@@ -217,12 +218,9 @@ impl Expression {
         ))
     }
 
-    /// The result for what has the digest `seen`.
-    fn remembered(
-        &self,
-        seen: u64,
-        evaluate: impl FnOnce() -> Result<bool, Trouble>,
-    ) -> Result<bool, Trouble> {
+    /// Returns the cached result for the inputs whose digest is `seen`. On a miss, calls `evaluate` and
+    /// caches its result.
+    fn cached(&self, seen: u64, evaluate: impl FnOnce() -> Result<bool, Trouble>) -> Result<bool, Trouble> {
         let seen = mix([seen, self.id]);
         let slot = &RESULTS[seen as usize % SLOTS];
         match slot.load(Relaxed) ^ seen {
@@ -231,7 +229,7 @@ impl Expression {
         }
     }
 
-    /// The value of each of its variables. A node has the fields that are wanted.
+    /// The value of each variable of the expression. A node gets only the fields that `is_wanted` accepts.
     fn values(&self, moment: &Moment<'_>, is_wanted: impl Fn(&str) -> bool) -> Vec<serde_json::Value> {
         self.variables
             .iter()
@@ -239,9 +237,11 @@ impl Expression {
             .collect()
     }
 
-    /// Two nodes of one state differ in their ids. A node and its earlier self may differ in any field.
+    /// Whether the expression may read `field`. A comparison of whole nodes needs every field only if it can
+    /// involve `before`: two nodes of one state already differ in their ids, but a node and its earlier self
+    /// may differ in any field.
     fn mentions(&self, field: &str) -> bool {
-        self.text.contains(field) || (self.sight.compares_nodes && self.sees_before())
+        self.text.contains(field) || (self.visibility.compares_nodes && self.sees_before())
     }
 
     fn context<'v>(&self, values: Vec<serde_json::Value>) -> Context<'v, 'v> {
@@ -293,9 +293,9 @@ impl Condition for Expression {
     }
 
     fn is_true(&self, moment: &Moment<'_>) -> Result<bool, Trouble> {
-        let is_true = self.remembered(self.digest(moment), || {
+        let is_true = self.cached(self.digest(moment), || {
             let values = self.values(moment, |field| self.mentions(field));
-            self.remembered(digest(&values), || self.evaluate(values, moment.time))
+            self.cached(digest(&values), || self.evaluate(values, moment.time))
         })?;
         Ok(is_true != self.is_negated)
     }
@@ -320,11 +320,11 @@ impl Condition for Expression {
     }
 
     fn fit(&self, scope: &mut Scope) {
-        self.switch_off(scope, self.sees("last"));
+        self.disable_reductions(scope, self.sees("last"));
     }
 
     fn fit_as_invariant(&self, scope: &mut Scope) {
-        self.switch_off(scope, self.sees("last") && !self.holds_after_any_delivery());
+        self.disable_reductions(scope, self.sees("last") && !self.holds_after_any_delivery());
     }
 
     fn never_applied(&self) -> Option<&str> {
@@ -341,7 +341,8 @@ fn loops(text: &str) -> usize {
     LOOPS.iter().map(|word| dense.matches(word).count()).sum()
 }
 
-/// CEL takes much stack for each level, and the threads of a search have little. `None` if `work` fails.
+/// Runs `work` on a large stack, and returns `None` if that fails. CEL needs much stack for each level of
+/// nesting, and the threads of a search have little.
 fn on_large_stack<T: Send>(work: impl FnOnce() -> T + Send) -> Option<T> {
     // A browser has no threads. The page's module is linked with a large stack.
     if cfg!(target_family = "wasm") {
@@ -357,7 +358,7 @@ fn on_large_stack<T: Send>(work: impl FnOnce() -> T + Send) -> Option<T> {
     })
 }
 
-/// Answers the variables of [`parts::add_probes`] during one evaluation.
+/// Resolves the variables that [`parts::add_probes`] has added, during one evaluation.
 struct Probes<'a> {
     parts: &'a [(String, AtomicBool)],
     started: Instant,
@@ -383,7 +384,7 @@ impl VariableResolver for Probes<'_> {
     }
 }
 
-/// Every number is an `int`, so that `n0.commit + 1` needs no conversion.
+/// Converts JSON to a CEL value. Every number becomes an `int`, so that `n0.commit + 1` needs no conversion.
 fn value(json: serde_json::Value) -> Value {
     use serde_json::Value as Json;
     match json {

@@ -1,14 +1,14 @@
-//! The parts of a parsed expression: as text, and with probes that tell which of them an evaluation reaches.
+//! Prints the parts of a parsed expression, and adds probes that record which parts an evaluation reaches.
 
 use cel::common::ast::{
     CallExpr, ComprehensionExpr, EntryExpr, Expr, IdedExpr, LiteralValue, operators as op,
 };
 use std::mem;
 
-/// A variable that no user can name. It is true until the time of the evaluation is over.
+/// A variable that no user can name. It is true until the evaluation runs out of time.
 pub(super) const HAS_TIME: &str = "@time";
 
-/// A part as the user could have written it, with `…` for the body of a loop.
+/// Prints `part` as the user could have written it, with `…` for the body of a loop.
 pub(super) fn text(part: &IdedExpr) -> String {
     let list = |parts: &[IdedExpr]| Vec::from_iter(parts.iter().map(text)).join(", ");
     let operand = |part: &IdedExpr| match &part.expr {
@@ -49,7 +49,8 @@ pub(super) fn text(part: &IdedExpr) -> String {
     }
 }
 
-/// The parser has turned `filter` into a fold whose step is `condition ? result + [item] : result`.
+/// Whether the loop is a `filter`. The parser has turned `filter` into a fold whose step is
+/// `condition ? result + [item] : result`.
 fn is_filter(each: &ComprehensionExpr) -> bool {
     let Expr::Call(step) = &each.loop_step.expr else {
         return false;
@@ -88,8 +89,9 @@ pub(super) fn add_probes(part: &mut IdedExpr, probes: &mut Vec<String>) -> usize
     };
     let mut depth = 0;
     for (part, can_be_skipped) in inner {
-        let (number, text) = (probes.len(), text(part));
-        // A constant claims nothing, and the parser's own parts are not the user's.
+        let number = probes.len();
+        let text = text(part);
+        // Do not probe a constant, which claims nothing, or a part that the parser has generated.
         let is_probed = can_be_skipped && !matches!(part.expr, Expr::Literal(_)) && !text.contains('@');
         probes.extend(is_probed.then_some(text));
         depth = depth.max(add_probes(part, probes));

@@ -1,4 +1,5 @@
-//! The types of expressions. A text knows the words that it can be, and a list about how long it gets.
+//! The types of expressions. The type of a text may list its possible values, and the type of a list has an
+//! estimate of its length.
 
 use katakv_model_process::suggest;
 use std::fmt;
@@ -11,7 +12,7 @@ pub(super) fn unknown(what: &str, name: &str, known: &[&str]) -> String {
 
 #[derive(Clone, PartialEq)]
 pub(super) enum Type {
-    /// Of the items of `[]`.
+    /// The type of the items of `[]`.
     Nothing,
     Bool,
     Number,
@@ -19,12 +20,12 @@ pub(super) enum Type {
     Text(usize),
     /// One of the texts that the user has written.
     Quoted(Vec<String>),
-    /// One of the words that a field can have, and what such a word is called.
+    /// A field with a fixed set of values: what such a value is called, and the possible values.
     Word(&'static str, Vec<String>),
     List(Box<Type>, usize),
     /// A list of different types, such as `[n0.role, n0.epoch]`. It can only be compared.
     Tuple(Vec<Type>),
-    /// The keys as a list, and a value.
+    /// The type of the list of keys, and the type of a value.
     Map(Box<Type>, Box<Type>),
     Record(&'static str, Vec<(&'static str, Type)>),
 }
@@ -40,7 +41,7 @@ impl Type {
         matches!(self, Text(_) | Quoted(_) | Word(..))
     }
 
-    /// Whether it is a node or a state, or has one in it.
+    /// Whether the type is a node or a state, or contains one.
     pub(super) fn has_node(&self) -> bool {
         match self {
             Record(what, _) => ["node", "state"].contains(what),
@@ -50,7 +51,7 @@ impl Type {
         }
     }
 
-    /// About how many plain values and letters it consists of.
+    /// Estimates how many scalars and characters a value of this type consists of.
     pub(super) fn size(&self) -> usize {
         match self {
             Nothing | Bool | Number | Word(..) => 1,
@@ -71,7 +72,7 @@ impl Type {
         }
     }
 
-    /// What a loop or `in` goes through, and how many there are.
+    /// The type and the number of the items that a loop or `in` iterates over.
     pub(super) fn items(&self) -> Result<(&Type, usize), String> {
         match self {
             List(item, length) => Ok((item, *length)),
@@ -80,7 +81,7 @@ impl Type {
         }
     }
 
-    /// The type of a value that is this or `other`.
+    /// The type of a value that has either this type or `other`.
     pub(super) fn or(&self, other: &Type) -> Result<Type, String> {
         let both = |one: &[String], other: &[String]| {
             Vec::from_iter(
@@ -140,7 +141,8 @@ impl Type {
     }
 }
 
-/// The last of `known` with this name, or an error that says what was probably meant.
+/// Returns the type of the last item of `known` with this name, or an error that suggests what was probably
+/// meant.
 pub(super) fn named(what: &str, name: &str, known: &[(impl AsRef<str>, Type)]) -> Result<Type, String> {
     let names = known
         .iter()

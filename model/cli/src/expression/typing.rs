@@ -1,4 +1,5 @@
-//! Checks names, types and words before a search. CEL itself finds `1 != "e1"` true, and never sees a branch that is not taken.
+//! Checks an expression's names, types and string constants before a search. CEL itself would miss such
+//! mistakes: it finds `1 != "e1"` true, and never looks at a branch that is not taken.
 
 use super::parts::text;
 use super::types::Type::{self, Bool, List, Map, Nothing, Number, Quoted, Record, Text, Tuple, Word};
@@ -8,13 +9,13 @@ use cel::common::ast::{
     CallExpr, ComprehensionExpr, EntryExpr, Expr, IdedExpr, LiteralValue, operators as op,
 };
 
-/// The largest [size](Type::size) of any value on the way. It bounds the memory of an evaluation.
+/// The largest allowed [size](Type::size) of any intermediate value. It bounds the memory of an evaluation.
 const SIZE_MAX: usize = 50_000;
 
 const FUNCTIONS: &str =
     "all exists exists_one filter map has size contains startsWith endsWith int uint double string";
 
-/// What an expression has to be.
+/// The type that a whole expression must have.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Kind {
     Condition,
@@ -23,10 +24,10 @@ pub(super) enum Kind {
 
 /// What an expression can see besides the fields that it names.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Sight {
-    /// Whether it can tell replicas apart: by their ids, or by their order in a list.
+pub(super) struct Visibility {
+    /// Whether the expression can tell replicas apart: by their ids, or by their order in a list.
     pub(super) tells_apart: bool,
-    /// Whether it compares whole nodes, and so all their fields.
+    /// Whether the expression compares whole nodes, and so all their fields.
     pub(super) compares_nodes: bool,
 }
 
@@ -34,14 +35,14 @@ pub(super) fn check(
     expression: &IdedExpr,
     variables: Vec<(String, Type)>,
     kind: Kind,
-) -> Result<Sight, String> {
+) -> Result<Visibility, String> {
     let mut typing = Typing {
         variables,
-        sight: Sight::default(),
+        visibility: Visibility::default(),
         wrong_part: None,
     };
     match typing.of(expression) {
-        Ok(found) if found == Bool || kind == Kind::Any => Ok(typing.sight),
+        Ok(found) if found == Bool || kind == Kind::Any => Ok(typing.visibility),
         Ok(other) => Err(format!(
             "`{}` is {other}, so it is neither true nor false",
             text(expression)
@@ -51,10 +52,10 @@ pub(super) fn check(
 }
 
 struct Typing {
-    /// Those of loops come last.
+    /// The variables in scope. Loop variables come last.
     variables: Vec<(String, Type)>,
-    sight: Sight,
-    /// The smallest part with an error, of those that the user has written.
+    visibility: Visibility,
+    /// The smallest part that has an error, among the parts that the user has written.
     wrong_part: Option<String>,
 }
 
@@ -72,7 +73,7 @@ impl Typing {
         {
             self.wrong_part = Some(text(part));
         }
-        self.sight.tells_apart |= matches!(found, Ok(Word(ID, _)));
+        self.visibility.tells_apart |= matches!(found, Ok(Word(ID, _)));
         found
     }
 
@@ -84,7 +85,7 @@ impl Typing {
             }
             Expr::Literal(LiteralValue::String(text)) => Ok(Quoted(vec![text.inner().to_owned()])),
             Expr::Ident(name) => {
-                self.sight.tells_apart |= name.ends_with(|letter: char| letter.is_ascii_digit());
+                self.visibility.tells_apart |= name.ends_with(|letter: char| letter.is_ascii_digit());
                 named("variable", name, &self.variables)
             }
             Expr::Select(select) => self
@@ -126,13 +127,11 @@ impl Typing {
         parts.try_fold(Nothing, |any, part| any.or(&self.of(part)?))
     }
 
-    /// The parser has turned `all`, `map` and the like into a fold.
+    /// The type of a loop. The parser has turned `all`, `map` and the like into a fold.
     fn of_loop(&mut self, each: &ComprehensionExpr) -> Result<Type, String> {
-        let (range, start, outer) = (
-            self.of(&each.iter_range)?,
-            self.of(&each.accu_init)?,
-            self.variables.len(),
-        );
+        let range = self.of(&each.iter_range)?;
+        let start = self.of(&each.accu_init)?;
+        let outer = self.variables.len();
         let (item, length) = range.items()?;
         self.variables.extend([
             (each.iter_var.clone(), item.clone()),
@@ -147,7 +146,8 @@ impl Typing {
     }
 
     fn of_call(&mut self, call: &CallExpr) -> Result<Type, String> {
-        let (name, known) = (call.func_name.as_str(), Vec::from_iter(FUNCTIONS.split(' ')));
+        let name = call.func_name.as_str();
+        let known = Vec::from_iter(FUNCTIONS.split(' '));
         if name.starts_with(char::is_alphabetic) && !known.contains(&name) {
             return Err(unknown("function", name, &known));
         }
@@ -157,14 +157,14 @@ impl Typing {
             .collect::<Result<Vec<_>, _>>()?;
         let is_ordered =
             |of: &Type| matches!(of, Bool | Number | Text(_) | Quoted(_) | Word(ID | "value", _));
-        self.sight.tells_apart |= matches!(
+        self.visibility.tells_apart |= matches!(
             (name, &operands[..]),
             (
                 op::INDEX | op::EQUALS | op::NOT_EQUALS | op::IN,
                 [List(..) | Map(..) | Tuple(_) | Record(..), _]
             )
         );
-        self.sight.compares_nodes |=
+        self.visibility.compares_nodes |=
             matches!(name, op::EQUALS | op::NOT_EQUALS | op::IN) && operands.iter().any(Type::has_node);
         match (name, &operands[..]) {
             (op::LOGICAL_AND | op::LOGICAL_OR, [Bool, Bool]) | (op::LOGICAL_NOT, [Bool]) => Ok(Bool),

@@ -8,10 +8,10 @@ use katakv_model_search::own::Moment;
 use katakv_model_trace::facts;
 use serde_json::{Value, json};
 
-/// What the word for a node is called.
+/// The name of the type of node ids, as error messages show it.
 pub(super) const ID: &str = "node id";
 
-/// The state before the last step.
+/// The name of the variable that holds the state before the last step.
 pub(super) const BEFORE: &str = "before";
 
 /// The variables of the nodes, in the order of [`NODES`].
@@ -22,7 +22,7 @@ const OTHER_NAMES: [&str; 7] = [
     "nodes", "members", "acks", "messages", "writes", "crashes", "losses",
 ];
 
-/// A list of words, and a function that gives the word of a value.
+/// Defines a list of words, and a function that returns the word for a value.
 macro_rules! kinds {
     ($words:ident, $of:ident, $type:ty: $($word:literal = $pattern:pat,)*) => {
         const $words: &[&str] = &[$($word),*];
@@ -75,7 +75,8 @@ kinds! { MESSAGES, message_kind, Msg:
     "Reply" = Msg::Reply(..),
 }
 
-/// The variables that all of `scopes` have, with the words of any of them. Without a scope, all that there can be.
+/// The variables that all `scopes` have, with their types. A type allows the values of any of the scopes.
+/// Without a scope, returns every variable that can exist.
 pub(super) fn types(scopes: &[Scope]) -> Vec<(String, Type)> {
     let counts = || {
         scopes
@@ -195,7 +196,8 @@ pub(super) fn types(scopes: &[Scope]) -> Vec<(String, Type)> {
     all.map(|(name, of)| (name.to_owned(), of)).collect()
 }
 
-/// The value of a variable. It is null for a node that the scope does not have. A node has its id, and the fields that are wanted.
+/// The value of the variable `name`. It is null for a node that the scope does not have. A node gets its id,
+/// and the fields that `is_wanted` accepts.
 pub(super) fn value(name: &str, at: &Moment<'_>, is_wanted: &impl Fn(&str) -> bool) -> Value {
     let mut ids = at.state.all().map(|replica| replica.node().id());
     let node = |id: NodeId| {

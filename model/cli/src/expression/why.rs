@@ -1,4 +1,4 @@
-//! Why an expression is true or false: the parts that decide it, with their values.
+//! Explains why an expression is true or false: names the parts that decide it, with their values.
 
 use super::parts::text;
 use cel::common::ast::{CallExpr, ComprehensionExpr, Expr, IdedExpr, operators as op};
@@ -6,13 +6,14 @@ use cel::objects::Key;
 use cel::{Context, Value};
 use katakv_model_process::text::joined;
 
-/// Of a list in which every item has a part in the result, so many are named.
+/// The most items that an explanation names, if every item of a list contributes to the result.
 const ITEMS_MAX: usize = 6;
 
-/// A value in an explanation is cut after so many letters.
+/// A value in an explanation is cut after this many characters.
 const LETTERS_MAX: usize = 80;
 
-/// Each comparison, as it is written if it is true, and the one that is true if it is false.
+/// Each comparison operator, with the sign to print if the comparison is true, and the sign to print if it is
+/// false.
 const COMPARISONS: [(&str, [&str; 2]); 7] = [
     (op::EQUALS, ["==", "!="]),
     (op::NOT_EQUALS, ["!=", "=="]),
@@ -23,10 +24,11 @@ const COMPARISONS: [(&str, [&str; 2]); 7] = [
     (op::IN, ["in", "not in"]),
 ];
 
-/// The variable of each loop around a part, and how its fields are written: `n1.`, or not at all.
+/// The variable of each loop around a part, and the prefix to print before its fields: an owner such as
+/// `n1.`, or nothing.
 type Prefixes = [(String, String)];
 
-/// A value as the user could have written it.
+/// Prints `value` as the user could have written it.
 pub(super) fn written(value: &Value) -> String {
     match value {
         Value::List(items) => format!("[{}]", joined(items.iter().map(written), ", ")),
@@ -45,7 +47,7 @@ pub(super) fn written(value: &Value) -> String {
     }
 }
 
-/// The reason, unless `whole` is a constant.
+/// Explains why `whole` is true or false. Returns `None` for a constant.
 pub(super) fn of(whole: &IdedExpr, context: &Context<'_, '_>) -> Option<String> {
     Some(reasons(whole, context, &[]).join(" and ")).filter(|why| !why.is_empty())
 }
@@ -98,7 +100,7 @@ fn of_call(
     }
 }
 
-/// `commit 1`; a constant stands for itself.
+/// Prints `part` followed by its value, as in `commit 1`. A constant is printed only once.
 fn with_value(part: &IdedExpr, context: &Context<'_, '_>, prefixes: &Prefixes) -> String {
     let name = named(part, prefixes);
     let mut value = context
@@ -120,7 +122,7 @@ fn with_value(part: &IdedExpr, context: &Context<'_, '_>, prefixes: &Prefixes) -
     }
 }
 
-/// A value in an explanation, where a node is its id.
+/// Prints `value` for an explanation, with only the id of each node.
 fn short(value: &Value) -> String {
     match value {
         Value::List(items) => format!("[{}]", joined(items.iter().map(short), ", ")),
@@ -128,7 +130,7 @@ fn short(value: &Value) -> String {
     }
 }
 
-/// If `part` is the size of a filtered list that is not empty: the items that the filter has let through.
+/// Names the items that a filter has let through, if `part` is the size of a filtered list that is not empty.
 fn counted(part: &IdedExpr, context: &Context<'_, '_>) -> Option<String> {
     let Expr::Call(call) = &part.expr else { return None };
     let list = call.target.as_deref().or(call.args.first())?;
@@ -168,7 +170,7 @@ fn label(item: &Value) -> String {
         .unwrap_or_else(|| written(item))
 }
 
-/// The parser has turned `all` and `exists` into folds with `&&` and `||`.
+/// Explains the result of `all` or `exists`. The parser has turned these into folds with `&&` and `||`.
 fn of_loop(
     each: &ComprehensionExpr,
     result: bool,
@@ -218,7 +220,7 @@ fn of_loop(
     Some(Vec::from_iter((!told.is_empty()).then(|| told.join("; "))))
 }
 
-/// The id of a node. A leader's record of a follower has one, too, but is no node.
+/// The id of `item`, if it is a node. A leader's record of a follower has an id too, but is not a node.
 fn id(item: &Value) -> Option<String> {
     let Value::Map(fields) = item else { return None };
     match (

@@ -120,7 +120,7 @@ impl Args {
         let mut selection = Selection::new(self.guarantee, names).map_err(|problem| error(USAGE, problem))?;
         let except = Selection::in_order(None, &self.except).map_err(|problem| error(USAGE, problem))?;
         let mut left_out = Vec::from_iter(except.scopes.iter().map(|scope| self.with.name_of(scope)));
-        // The shared scopes go only with the last guarantee that has brought them.
+        // Leave out the shared scopes only if every guarantee that has added them is left out.
         let is_excepted = |it: &&Guarantee| except.guarantees.iter().any(|other| other.name == it.name);
         if selection.guarantees.iter().all(is_excepted) {
             let shared = selection
@@ -164,7 +164,8 @@ impl Args {
         Ok(selection)
     }
 
-    /// Whether the screens of the guarantees take the place of the tables of all scopes and properties.
+    /// Whether to print only the summary of each guarantee, instead of the tables of all scopes and
+    /// properties.
     pub(super) fn is_brief(&self, selection: &Selection) -> bool {
         !self.verbose && selection.has_only_guarantees()
     }

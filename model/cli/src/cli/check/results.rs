@@ -1,4 +1,5 @@
-//! What `check` has found: as text, as JSON, and as tests for CI systems. All three have the same verdict.
+//! Renders the results of `check` as text, as JSON, and as test cases for CI systems. All three have the same
+//! verdict.
 
 use crate::cli::output::Path;
 use katakv_model_mutants::Mutant;
@@ -13,7 +14,7 @@ use serde_json::{Value, json};
 
 pub(super) struct Results<'a> {
     pub(super) reports: &'a [ScopeReport],
-    /// One for each report.
+    /// How much of its budgets each search has used, in the order of `reports`.
     pub(super) reached: &'a [Reached],
     pub(super) guarantees: Vec<GuaranteeReport<'a>>,
     /// The user's own properties: first those of `--always`, then those of `--eventually`.
@@ -22,22 +23,24 @@ pub(super) struct Results<'a> {
     pub(super) always: usize,
     /// The path of each report that [`Results::with_paths`] names.
     pub(super) violations: &'a [Path],
-    /// If no path shows what is wrong: which witness is missing, and the path that comes nearest to it.
+    /// The missing witness, and the path that comes nearest to it. Set only if no other path shows what is
+    /// wrong.
     pub(super) miss: Option<&'a (String, Path)>,
     /// The constraints of `--only` and `--from`, as the end of a sentence.
     pub(super) restriction: String,
     pub(super) unused_bounds: Vec<String>,
     /// A sentence for each scope whose counterexample may not be the shortest.
     pub(super) long_paths: Vec<String>,
-    /// A sentence on an expression that may not mean what the user expects.
+    /// A hint about an expression that may not mean what the user expects.
     pub(super) hint: Option<String>,
     pub(super) mutant: Option<&'static Mutant>,
-    /// The sentence that says so, if the search had a mutant that changed nothing.
+    /// The sentence to print if the search had a mutant that never changed anything.
     pub(super) never_triggered: Option<String>,
 }
 
 impl Results<'_> {
-    /// The places of the reports that have a path. Violations come first, and then the shortest ways out of the proof.
+    /// The indexes of the reports that have a path. Violations come first. Then come the paths that leave the
+    /// proved protocol, shortest first.
     pub(super) fn with_paths(reports: &[ScopeReport]) -> Vec<usize> {
         let mut places = Vec::from_iter((0..reports.len()).filter(|place| reports[*place].path().is_some()));
         places.sort_by_key(|place| {
@@ -60,7 +63,7 @@ impl Results<'_> {
         Verdict::worst(self.obligations())
     }
 
-    /// A user's property must be exercised in at least one of the scopes.
+    /// The verdict on a user's property. It can hold only if at least one scope has exercised the property.
     fn verdict_on_own(&self, outcome: &Outcome) -> Verdict {
         let mut in_all_scopes = self.outcomes.iter().filter(|it| it.property == outcome.property);
         if in_all_scopes.any(|it| it.is_exercised) {
@@ -77,7 +80,8 @@ impl Results<'_> {
         }
     }
 
-    /// The paths come last, so that the text is a file of traces. A brief text has one path for each guarantee at most.
+    /// Renders the results as text. The paths come last, so that the text is a valid trace file. A brief text
+    /// has at most one path for each guarantee.
     pub(super) fn text(&self, is_brief: bool, is_verbose: bool) -> String {
         let summary = if is_verbose {
             table::scopes_summary

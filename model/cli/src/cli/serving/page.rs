@@ -1,4 +1,4 @@
-//! A serving model as Stateright's Explorer walks it: one step for each stride.
+//! Adapts a model of the server's own rules to Stateright's Explorer, with one step for each stride.
 
 use katakv_model_policy::tour::{self, Part, Stop};
 use katakv_model_policy::{Mutant, Subject};
@@ -14,12 +14,12 @@ pub(super) struct Serving {
     pub(super) start: Arc<Stop>,
 }
 
-/// The place of a stride among those of its stop, and its event.
+/// The index of a stride among those of its stop, and the stride's event.
 #[derive(Clone, PartialEq)]
 pub(super) struct Choice(usize, String);
 
 impl Serving {
-    /// A state is the places of the strides that lead there.
+    /// The stop that `state` stands for. A state is the list of the indexes of the strides that lead there.
     fn stop(&self, state: &[usize]) -> &Stop {
         let path = self.start.follow(state.iter().copied());
         path.last().map_or(&self.start, |stride| &stride.to)
@@ -34,7 +34,8 @@ impl Serving {
         let (number, stride) = match part {
             Part::Stride(number, stride) => (number, stride),
             Part::Summary(steps, event) => {
-                let (cells, mistake) = (Vec::new(), None);
+                let cells = Vec::new();
+                let mistake = None;
                 return Row {
                     steps,
                     event,
@@ -93,10 +94,12 @@ impl Model for Serving {
         Vec::from_iter(promises.map(|(place, it)| Property::always(it.name, conditions[place])))
     }
 
-    /// Any markup may stand where the Explorer expects a picture.
+    /// Renders the page as HTML. The Explorer accepts any markup in place of an SVG picture.
     fn as_svg(&self, path: Path<Vec<usize>, Choice>) -> Option<String> {
-        let (state, subject) = (path.last_state(), self.subject);
-        let (strides, end) = (self.start.follow(state.iter().copied()), self.stop(state));
+        let state = path.last_state();
+        let subject = self.subject;
+        let strides = self.start.follow(state.iter().copied());
+        let end = self.stop(state);
         let lanes = Lanes {
             names: subject.lanes(),
             terms: subject.terms(),
