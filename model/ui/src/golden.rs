@@ -45,7 +45,7 @@ pub fn files(
     let wants_picture = |name| DRAWN.contains(&name) && is_wanted(&picture_of(name));
     for mutant in with_trace.filter(|mutant| is_wanted(&of_mutant(mutant)) || wants_picture(mutant.name)) {
         progress(mutant.name);
-        // A mutant that survives has no file. `expected` has one for it, so that is noticed.
+        // A mutant that survives gets no file. That is noticed, because `expected` lists one for it.
         let Some(trace) = trace_source::of_mutant(mutant) else {
             continue;
         };
@@ -59,7 +59,7 @@ pub fn files(
             );
         }
     }
-    // Each witness in the first exhaustible scope that must show it.
+    // Search for each witness in the first exhaustible scope that must show it.
     let wanted = witnesses::all().filter(|witness| is_wanted(&of_witness(witness)));
     let mut left: Vec<&'static Witness> = wanted.collect();
     for scope in scopes::all()
@@ -133,10 +133,8 @@ fn has_trace(mutant: &Mutant) -> bool {
 }
 
 fn about_mutant(mutant: &Mutant, explained: &Explained) -> Result<String, ReplayError> {
-    let (trace, mut about) = (
-        &explained.claimed.trace,
-        format!("What is wrong: {}.", mutant.description),
-    );
+    let trace = &explained.claimed.trace;
+    let mut about = format!("What is wrong: {}.", mutant.description);
     about.extend(explained.failure().map(|failure| format!("\n{failure}")));
     for violation in trace.violations(&trace.cluster()?)? {
         about += &format!("\nAfter the last step, {violation}");

@@ -20,8 +20,8 @@ const LEGEND: &str = "leaders, commits: the most leaders and the most committed 
     dash if they were not counted. An exhausted search has reached each bound, unless it says \"1 of 2\". \
     Where n0 leads at the start, its election has spent the first epoch and the first pre-vote.";
 
-/// The guarantee, each scope with its bounds, the properties, the scenarios, and the verdict. A violation comes
-/// first.
+/// Renders the guarantee, each scope with its bounds, the properties, the scenarios, and the verdict. After a
+/// violation, the verdict comes first.
 pub fn text(report: &GuaranteeReport<'_>) -> String {
     let titles = row!(
         "scope", "states", "result", "start", "leaders", "commits", "bounds"
@@ -71,7 +71,7 @@ pub fn text(report: &GuaranteeReport<'_>) -> String {
     blocks.join("\n")
 }
 
-/// Which limit has stopped the first scope that is too large, and what to do about it.
+/// Says which limit has stopped the first scope that is too large, and what to do about it.
 fn advice(report: &GuaranteeReport<'_>) -> Option<String> {
     let is_stopped = |it: &&&ScopeReport| it.is_cut_off();
     let stopped = report
@@ -231,7 +231,7 @@ pub fn json(report: &GuaranteeReport<'_>) -> Value {
     })
 }
 
-/// The guarantee as one test.
+/// The guarantee's verdict as one JUnit test case.
 pub fn case(report: &GuaranteeReport<'_>) -> Case {
     let name = format!("guarantee {}", report.guarantee.name);
     Case::new(name, report.verdict(), conclusion(report))

@@ -1,4 +1,4 @@
-//! Runs a game on until the client is harmed.
+//! Continues a game until the client is harmed.
 //!
 //! A counterexample ends where an invariant breaks, often dozens of steps before a client could notice. That
 //! is too deep for a search over single steps, but it is only a handful of commands. So this search takes
@@ -150,7 +150,7 @@ impl Futures {
                 found.push((kind, walk::shrunk(commands, shows)));
             }
         }
-        // The comparison says most if the correct protocol carries out every command.
+        // Prefer commands that the correct protocol also carries out, because the comparison then says most.
         let best = found
             .into_iter()
             .min_by_key(|(kind, commands)| (*kind, walk::end_of(&self.correct, commands).1, commands.len()));

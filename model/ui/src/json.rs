@@ -10,7 +10,7 @@ pub fn check_report(reports: &[ScopeReport]) -> Value {
     check_report_of(&Vec::from_iter(reports))
 }
 
-/// As [`check_report`], for some of the results.
+/// Like [`check_report`], but takes references, so that the caller can select some of the results.
 pub fn check_report_of(reports: &[&ScopeReport]) -> Value {
     let worst = reports.iter().map(|report| report.verdict()).max();
     json!({
@@ -55,7 +55,7 @@ fn scope_report(report: &ScopeReport) -> Value {
     })
 }
 
-/// A verdict as JSON has it.
+/// The word for a verdict in JSON.
 pub fn verdict_text(verdict: Verdict) -> &'static str {
     match verdict {
         Verdict::Holds => "holds",

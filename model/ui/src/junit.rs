@@ -6,15 +6,16 @@ use katakv_model_search::check::{ScopeReport, Verdict};
 use katakv_model_search::verdicts::PropertyVerdict;
 use std::path::Path;
 
-/// One test.
+/// One JUnit test case.
 pub struct Case {
-    /// Its name.
+    /// The name of the test case.
     pub name: String,
-    /// What was neither exhausted nor exercised is skipped: it has not passed.
+    /// The result. A check that was not exhausted or not exercised is reported as skipped, because it has not
+    /// passed.
     pub verdict: Verdict,
-    /// What was found.
+    /// What the check has found.
     pub text: String,
-    /// How long it took, if that was measured.
+    /// How long the check took, if that was measured.
     pub seconds: Option<f64>,
 }
 
@@ -56,7 +57,9 @@ pub fn of_check(reports: &[ScopeReport]) -> Vec<Case> {
 pub fn write(file: Option<&Path>, suite: &str, cases: &[Case]) -> Result<(), String> {
     let Some(file) = file else { return Ok(()) };
     let count = |verdict| cases.iter().filter(|case| case.verdict == verdict).count();
-    let (tests, failures, skipped) = (cases.len(), count(Verdict::Fails), count(Verdict::NotExhausted));
+    let tests = cases.len();
+    let failures = count(Verdict::Fails);
+    let skipped = count(Verdict::NotExhausted);
     let mut xml = format!(
         "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites>\n<testsuite name=\"{suite}\" tests=\"{tests}\" \
          failures=\"{failures}\" errors=\"0\" skipped=\"{skipped}\">\n"
@@ -70,11 +73,9 @@ pub fn write(file: Option<&Path>, suite: &str, cases: &[Case]) -> Result<(), Str
     {
         // XML cannot hold other control characters.
         let text = text.replace(|letter: char| letter.is_control() && letter != '\n', " ");
-        let (name, first, text) = (
-            escape(name),
-            escape(text.lines().next().unwrap_or_default()),
-            escape(&text),
-        );
+        let name = escape(name);
+        let first = escape(text.lines().next().unwrap_or_default());
+        let text = escape(&text);
         let result = match verdict {
             Verdict::Holds => format!("<system-out>{text}</system-out>"),
             Verdict::NotExhausted => format!("<skipped message=\"{first}\"/>"),

@@ -1,4 +1,4 @@
-//! What people and tools see of a run.
+//! Presents the results of the model checker to people and tools.
 //!
 //! | file | what it makes |
 //! |---|---|

@@ -1,4 +1,4 @@
-//! A check that shows how far it is, and each result as soon as there is one.
+//! Runs a check that shows its progress, and reports each result as soon as it is ready.
 
 use katakv_model_actors::{Scope, ScopeSet};
 use katakv_model_process::interrupt;
@@ -9,14 +9,14 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc;
 use std::thread;
 
-/// What the search of one scope has to say.
+/// A message from the search of one scope.
 enum Update<R> {
     Stage(Stage),
     Done(R),
 }
 
-/// Checks `scopes` until Ctrl-C, and shows the progress on stderr. `on_stage` gets how far the search of a scope is.
-/// `on_report` gets the results, in the order of `scopes`.
+/// Checks `scopes` until all are done or Ctrl-C is pressed, and shows the progress on stderr. `on_stage` gets
+/// the progress of each scope's search. `on_report` gets the results, in the order of `scopes`.
 pub fn check(
     scopes: &[Scope],
     options: SearchOptions,
@@ -32,7 +32,7 @@ pub fn check(
     )
 }
 
-/// The same, where `run` searches one scope.
+/// Like [`check()`], but uses `run` to search each scope.
 pub fn check_by<R: Send>(
     run: impl Fn(Scope, SearchOptions, &mut (dyn FnMut(Stage) + Send)) -> R + Sync,
     scopes: &[Scope],
@@ -42,15 +42,18 @@ pub fn check_by<R: Send>(
 ) -> Vec<R> {
     let mut progress = Progress::new();
     let mut reports = Vec::new();
-    // Two threads are faster with a scope each than with one together. Large scopes need the memory for themselves.
+    // Search small scopes in parallel, because two threads are faster with a scope each than on the same one.
+    // A large scope runs alone, because it needs all the memory.
     let is_small = |scope: &Scope| scope.set <= ScopeSet::Standard;
     for group in scopes.chunk_by(|one, next| is_small(one) && is_small(next)) {
-        let (first, mut done) = (reports.len(), BTreeMap::new());
+        let first = reports.len();
+        let mut done = BTreeMap::new();
         side_by_side(&run, group, options, |place, update| match update {
             Update::Stage(stage) => {
                 on_stage(&group[place], &stage);
                 if first + place == reports.len() {
-                    let (number, name) = (reports.len() + 1, group[place].name);
+                    let number = reports.len() + 1;
+                    let name = group[place].name;
                     progress.show(|| format!("{number} of {}, {name}: {stage}", scopes.len()));
                 }
             }
@@ -67,7 +70,8 @@ pub fn check_by<R: Send>(
     reports
 }
 
-/// Divides the threads among `scopes`. `on_update` also gets the place of the scope.
+/// Searches `scopes` in parallel, and divides the threads among them. `on_update` also gets the index of the
+/// scope.
 fn side_by_side<R: Send>(
     run: &(impl Fn(Scope, SearchOptions, &mut (dyn FnMut(Stage) + Send)) -> R + Sync),
     scopes: &[Scope],
@@ -79,12 +83,13 @@ fn side_by_side<R: Send>(
         threads: options.threads / searches,
         ..options
     };
-    let (next, (sender, updates)) = (AtomicUsize::new(0), mpsc::channel());
+    let next = AtomicUsize::new(0);
+    let (sender, updates) = mpsc::channel();
     let search = |sender: mpsc::Sender<_>| {
         while !interrupt::requested() {
             let place = next.fetch_add(1, Ordering::Relaxed);
             let Some(scope) = scopes.get(place) else { break };
-            // It fails only if the caller has panicked.
+            // Sending fails only if the caller has panicked.
             let send = |update| drop(sender.send((place, update)));
             let report = run(*scope, options, &mut |stage| send(Update::Stage(stage)));
             send(Update::Done(report));

@@ -1,4 +1,4 @@
-//! What `mix` has seen, as text and as JSON.
+//! Renders the results of `mix` as text and as JSON.
 
 use crate::json::verdict_text;
 use katakv_model_process::text::grouped;
@@ -8,10 +8,10 @@ use katakv_model_search::mix::{FEATURES, Features, Finding, Mixed};
 use katakv_model_trace::Claimed;
 use serde_json::{Value, json};
 
-/// So many things that never happened are named. The JSON has all of them.
+/// The most missing triples or witnesses that the text names. The JSON has all of them.
 const NAMED_MAX: usize = 5;
 
-/// One line.
+/// Says in one line how many pairs and triples of features were covered.
 pub fn summary(mixed: &Mixed) -> String {
     let exhausted = mixed.pairs.iter().filter(|pair| pair.verdict == Verdict::Holds);
     let [pairs, triples] = [2, 3].map(|count| Features::combinations(count).len());
@@ -22,12 +22,13 @@ pub fn summary(mixed: &Mixed) -> String {
     )
 }
 
-/// The matrix of the pairs, and what the walks have seen. The findings come last, so that the text is a file of traces.
+/// Renders the matrix of the pairs, and what the walks have seen. The findings come last, so that the text is
+/// a valid trace file.
 pub fn text(mixed: &Mixed) -> String {
     text_with(mixed, &paths(mixed))
 }
 
-/// The same with this path for each finding.
+/// Like [`text`], but prints the given path for each finding.
 pub fn text_with(mixed: &Mixed, paths: &[Path]) -> String {
     let mut text = format!("{}\n{}.\n", matrix(mixed), summary(mixed));
     for pair in mixed.pairs.iter().filter(|pair| pair.verdict == Verdict::Fails) {
@@ -92,7 +93,7 @@ fn paths(mixed: &Mixed) -> Vec<Path> {
         .collect()
 }
 
-/// A triangle. The name of a feature ends its row, and heads its column.
+/// Renders the pairs as a triangular matrix. The name of a feature ends its row, and heads its column.
 fn matrix(mixed: &Mixed) -> String {
     let mut text = "Unique states of each two features (? not exhausted, - in another share)\n\n".to_owned();
     for (row, feature) in FEATURES.iter().enumerate() {
@@ -113,12 +114,12 @@ fn matrix(mixed: &Mixed) -> String {
     text
 }
 
-/// All of it, for programs.
+/// Renders all results as JSON.
 pub fn json(mixed: &Mixed) -> Value {
     json_with(mixed, &paths(mixed))
 }
 
-/// The same with this path for each finding.
+/// Like [`json()`], but with the given path for each finding.
 pub fn json_with(mixed: &Mixed, paths: &[Path]) -> Value {
     let pairs = mixed.pairs.iter().map(|pair| {
         json!({"features": pair.features.names(), "scope": pair.scope, "unique": pair.unique, "verdict": verdict_text(pair.verdict)})
@@ -137,7 +138,7 @@ pub fn json_with(mixed: &Mixed, paths: &[Path]) -> Value {
     })
 }
 
-/// A line for each mutant, and how many were caught.
+/// Renders a line for each mutant, and how many were caught.
 pub fn hunts_text(hunts: &[Hunt]) -> String {
     let mut text = format!("{:<32} {:>10}  caught by\n", "mutant", "steps");
     for hunt in hunts {
@@ -159,7 +160,7 @@ pub fn hunts_text(hunts: &[Hunt]) -> String {
     )
 }
 
-/// The same for programs.
+/// Renders the result for each mutant as JSON.
 pub fn hunts_json(hunts: &[Hunt]) -> Value {
     let one = |hunt: &Hunt| json!({"mutant": hunt.mutant.name, "caught_by": hunt.caught_by, "steps": hunt.mixed.steps});
     json!({"mutants": Vec::from_iter(hunts.iter().map(one))})

@@ -25,12 +25,12 @@ pub struct NearestMiss {
 struct Guide {
     scope: String,
     steps: Vec<String>,
-    /// Where the path is from.
+    /// The words that say where the path comes from.
     about: &'static str,
 }
 
-/// The miss of the first witness that an exhausted search lacks, under the rules of `mutant` if there is one. `None` if no path to
-/// that witness is known.
+/// Finds the nearest miss of the first witness that an exhausted search lacks, under the rules of `mutant` if
+/// there is one. Returns `None` if no path to that witness is known.
 pub fn of(reports: &[ScopeReport], mutant: Option<&str>) -> Option<NearestMiss> {
     let exhausted = reports.iter().filter(|report| report.exhausted);
     let mut missing = exhausted.flat_map(|report| report.missing.iter().map(|name| (report.scope, name)));
@@ -75,11 +75,13 @@ impl Guide {
         })
     }
 
-    /// `None` if the path still leads to the witness.
+    /// Follows the path for as long as its steps are possible. Returns `None` if it still leads to the
+    /// witness.
     fn follow(self, witness: &Witness, mutant: Option<&str>) -> Option<NearestMiss> {
         let Guide { scope, steps, about } = self;
         let rules = mutant.map(|name| format!("mutant: {name}\n")).unwrap_or_default();
-        // The reader falls back on the rules of an earlier release, which it names as a mutant.
+        // The trace parser falls back on the rules of an earlier release, and names them as a mutant. Reject
+        // such a trace.
         let first = |count: usize| {
             let text = format!("scope: {scope}\n{rules}\n{}\n", steps[..count].join("\n"));
             Trace::from_text(&text)

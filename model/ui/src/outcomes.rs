@@ -8,7 +8,7 @@ use katakv_model_search::check::Verdict;
 use katakv_model_search::own::Outcome;
 use serde_json::{Value, json};
 
-/// A paragraph for each. Those with a path come last, so that the text is a file of traces.
+/// Renders a paragraph for each outcome. Those with a path come last, so that the text is a valid trace file.
 pub fn text(outcomes: &[Outcome]) -> String {
     let (failed, others): (Vec<_>, Vec<_>) = outcomes.iter().partition(|outcome| outcome.path.is_some());
     others
@@ -18,7 +18,7 @@ pub fn text(outcomes: &[Outcome]) -> String {
         .collect()
 }
 
-/// The name of a search for people: `property`, and the bounds of `scope` in words.
+/// A readable name for a search: `property`, and the bounds of `scope` in words.
 pub fn title(property: &str, scope: &Scope) -> String {
     // Otherwise `bounds` repeats the keys in which the scope differs from its root.
     let name = scope.root_name();
@@ -48,7 +48,7 @@ pub fn conclusion(outcomes: &[Outcome]) -> String {
     }
 }
 
-/// A list with an object for each.
+/// Renders the outcomes as a JSON list, with an object for each.
 pub fn json(outcomes: &[Outcome]) -> Value {
     let one = |it: &Outcome| {
         let verdict = if it.is_exercised {
@@ -68,7 +68,7 @@ pub fn json(outcomes: &[Outcome]) -> Value {
     outcomes.iter().map(one).collect()
 }
 
-/// A test for CI systems. What was not exercised is skipped.
+/// Converts an outcome to a JUnit test case. A property that was not exercised is reported as skipped.
 pub fn case(outcome: &Outcome) -> Case {
     let verdict = if outcome.is_exercised {
         outcome.verdict

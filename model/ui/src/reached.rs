@@ -31,7 +31,8 @@ pub fn line(reached: &Reached) -> String {
     text + ".\n"
 }
 
-/// The most that was reached of each key. `at_start` has what the first state had spent already.
+/// Renders the highest value that the search has reached for each bound. The key `at_start` has what the
+/// first state had already spent.
 pub fn json(reached: &Reached) -> Value {
     let each =
         |count: fn(&Budget) -> u8| Value::from_iter(reached.budgets.iter().map(|it| (it.key, count(it))));

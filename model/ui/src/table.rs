@@ -9,7 +9,7 @@ use katakv_model_trace::Trace;
 use std::slice;
 use tabular::{Table, row};
 
-/// What a stopped search does not know.
+/// The note that says what a stopped depth-first search leaves unknown.
 const DEPTH_FIRST: &str = "Any number of states may lie behind the queue. This search is depth-first, so it \
     has completed no depth. `find` is breadth-first, and says which depth it has completed.";
 
@@ -72,13 +72,13 @@ fn scope_line(
     )
 }
 
-/// What follows the lines of the scopes: what the columns mean, and the verdict on each property over all
-/// scopes.
+/// Renders the text below the lines of the scopes: what the columns mean, and the verdict on each property
+/// over all scopes.
 pub fn scopes_summary(reports: &[ScopeReport]) -> String {
     summary_with(reports, &properties_table(PropertyVerdict::all(reports)))
 }
 
-/// As [`scopes_summary`], but only counts the properties of which the search says nothing.
+/// Like [`scopes_summary`], but gives only the number of the properties that the search has not decided.
 pub fn short_summary(reports: &[ScopeReport]) -> String {
     let is_open = |(_, verdict): &(_, PropertyVerdict)| {
         matches!(
@@ -112,7 +112,7 @@ pub fn departure(report: &ScopeReport) -> Option<String> {
     ))
 }
 
-/// `1 step`, or `6 steps`.
+/// The length of `path` in words, such as `1 step` or `6 steps`.
 pub(crate) fn length(path: &Trace) -> String {
     counted(path.steps.len(), "step")
 }
@@ -165,7 +165,7 @@ fn summary_with(reports: &[ScopeReport], properties: &str) -> String {
     text
 }
 
-/// How fast a search has grown until it was stopped, and which bounds make the most states.
+/// Describes a search that was stopped: how fast it has grown, and which bounds make the most states.
 pub fn too_large(scope: &Scope, unique: usize, seconds: f64, memory_mib: u64) -> String {
     let limit = advice::exceeded(&scope.stop, unique, seconds, memory_mib);
     let limit = limit.map_or(String::new(), |limit| format!(" It has reached {limit}."));
@@ -178,7 +178,7 @@ pub fn too_large(scope: &Scope, unique: usize, seconds: f64, memory_mib: u64) ->
     )
 }
 
-/// With how many timers the replicas recover from every state of the scope.
+/// Says how many timers the replicas need to recover from every state of the scope.
 fn recovers(report: &ScopeReport) -> String {
     match &report.recovery {
         None => "-".into(),

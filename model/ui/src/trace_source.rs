@@ -31,7 +31,7 @@ pub enum SourceError {
     /// The scope does not exist.
     #[error("unknown scope {0:?}; `katakv-model scopes` lists them")]
     UnknownScope(String),
-    /// A scope has many traces.
+    /// The name is that of a scope, which has many traces, and none was chosen.
     #[error("{0} is a scope: choose one of its witnesses with --witness, or a random walk with --walk")]
     NoWitness(String),
     /// The scope does not show this witness.
@@ -48,7 +48,7 @@ pub fn find(name: &str, witness: Option<&str>, place: usize) -> Result<Trace, So
     Ok(with_claim(name, witness, place)?.trace)
 }
 
-/// The same, with what the trace is meant to show.
+/// Like [`find`], but also returns the claim that the trace is meant to show.
 pub fn with_claim(name: &str, witness: Option<&str>, place: usize) -> Result<Claimed, SourceError> {
     if let Some(mutant) = mutants::find(name) {
         check_only(name, place)?;
@@ -84,7 +84,8 @@ pub fn golden_file(mutant: &Mutant) -> std::path::PathBuf {
     format!("traces/mutants/{}.trace", mutant.name).into()
 }
 
-/// The folder `specs` of the sources. A published page must name no folder of its builder.
+/// The folder `specs` of the sources. In WebAssembly the path is relative, because a published page must name
+/// no folder of its builder.
 pub(crate) fn specs() -> &'static Path {
     if cfg!(target_family = "wasm") {
         Path::new("specs")
@@ -93,7 +94,8 @@ pub(crate) fn specs() -> &'static Path {
     }
 }
 
-/// The mutant's counterexample without a search, if the sources are where this was built, and it still is one.
+/// Reads the mutant's golden counterexample, which saves a search. Returns `None` if the sources are no
+/// longer where this program was built, or if the trace is no longer a counterexample.
 pub fn golden_counterexample(mutant: &Mutant) -> Option<Trace> {
     let trace = Trace::read(&specs().join(golden_file(mutant))).ok()?.pop()?;
     let is_its_own = trace.scope == mutant.scope && trace.mutant.as_deref() == Some(mutant.name);
@@ -102,7 +104,7 @@ pub fn golden_counterexample(mutant: &Mutant) -> Option<Trace> {
     (is_its_own && (!violations.is_empty() || fails_its_claim()?)).then_some(trace)
 }
 
-/// Where there is one trace, its number is 0.
+/// Fails unless `place` is 0, for a source that has only one trace.
 fn check_only(name: &str, place: usize) -> Result<(), SourceError> {
     match place {
         0 => Ok(()),
@@ -160,7 +162,7 @@ fn of_file(name: &str, place: usize) -> Result<Claimed, SourceError> {
         return Err(SourceError::TooFew(traces.len()));
     }
     let claimed = traces.swap_remove(place);
-    // It may name a scope that does not exist, or take steps that are not possible.
+    // Replay the trace, because it may name a scope that does not exist, or take steps that are not possible.
     let states = claimed
         .trace
         .cluster()

@@ -1,4 +1,4 @@
-//! Messages in the words of the stage, for a reader who knows only Raft.
+//! The labels that [`Stage`](super::Stage) puts on messages, worded for a reader who knows only Raft.
 
 use super::figure;
 use super::sent_messages::SentMessage;
@@ -7,7 +7,8 @@ use katakv_model_actors::Msg;
 use katakv_model_actors::words::records::without_ids;
 use katakv_model_process::text::joined;
 
-/// The label of `sent`, or all its fields if one of the `others` differs from it only in those.
+/// The label of `sent`. If one of the `others` is a different message with the same label, returns all fields
+/// instead.
 pub(super) fn label_beside(sent: &SentMessage, others: &[&SentMessage]) -> String {
     let is_confused = |it: &&SentMessage| it.messages != sent.messages && label(it) == label(sent);
     match others.iter().any(is_confused) {
@@ -16,7 +17,7 @@ pub(super) fn label_beside(sent: &SentMessage, others: &[&SentMessage]) -> Strin
     }
 }
 
-/// `text` with words for each range of entries, such as `e1:2..=3`, and for the end of an epoch, such as `e1..3`.
+/// Spells out each range of entries in `text`, such as `e1:2..=3`, and each end of an epoch, such as `e1..3`.
 pub(super) fn with_ranges(text: &str) -> String {
     String::from_iter(text.split_inclusive([' ', '“', '”', ',']).map(|piece| {
         let Some((first, rest)) = piece.split_once("..=") else {
@@ -37,7 +38,7 @@ pub(super) fn label(sent: &SentMessage) -> String {
     joined(sent.messages.iter().map(brief), " and ")
 }
 
-/// A message without its fields.
+/// A short label for `message`, without most of its fields.
 pub(super) fn brief(message: &Msg) -> String {
     match message {
         Msg::Peer(peer) => match peer {

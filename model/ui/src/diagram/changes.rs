@@ -9,18 +9,18 @@ use katakv_model_actors::{Action, Loss, Replica, StoreAfterCrash};
 /// Something that a step changed.
 pub(super) struct Change {
     pub(super) kind: Kind,
-    /// The few letters that are drawn.
+    /// The short text that is always drawn.
     pub(super) label: String,
-    /// What follows them where there is room.
+    /// The text that follows the label where there is room.
     pub(super) details: String,
 }
 
 /// Where a change is drawn, and how.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// In memory: log, epoch, vote, commit index.
+    /// A change in memory: of the log, the epoch, the vote or the commit index.
     Memory,
-    /// In memory, a new role.
+    /// The replica has a new role.
     Role,
     /// A crash or a refusal.
     Fault,
@@ -35,7 +35,7 @@ pub(super) enum Kind {
 }
 
 impl Kind {
-    /// Whether it is drawn beside the disk.
+    /// Whether the change is drawn beside the disk.
     pub(super) fn is_on_disk(self) -> bool {
         matches!(self, Kind::Appended | Kind::Synced | Kind::Lost)
     }
@@ -70,7 +70,8 @@ struct Changes(Vec<Change>);
 
 impl Changes {
     fn add(&mut self, kind: Kind, label: impl ToString, details: impl ToString) {
-        let (label, details) = (label.to_string(), details.to_string());
+        let label = label.to_string();
+        let details = details.to_string();
         self.0.push(Change { kind, label, details });
     }
 }
@@ -86,7 +87,8 @@ pub(super) fn of(step: &Step<'_>) -> Vec<Change> {
     changes.0
 }
 
-/// The same for a step of a real node. That may have hundreds of entries, of which the first few are named.
+/// The changes in a step of a real node. Such a step may have hundreds of entries, so only the first few are
+/// named.
 pub(super) fn of_recorded(step: &RecordedStep) -> Vec<Change> {
     const ENTRIES_MAX: usize = 4;
     let mut changes = Changes::default();
@@ -195,7 +197,7 @@ fn memory(changes: &mut Changes, old: &Node<MemLog, MemStore>, new: &Node<MemLog
     }
 }
 
-/// The new role, if it is another one, or if another replica leads.
+/// Describes the replica's role if that has changed, or if the replica follows a new leader.
 fn new_role(old: &Node<MemLog, MemStore>, new: &Node<MemLog, MemStore>) -> Option<String> {
     let text = |node: &Node<MemLog, MemStore>| match node.role() {
         Role::Follower { leader: None } => "follower".into(),
@@ -218,7 +220,8 @@ fn missing<'a>(log: &'a MemLog, other: &'a MemLog) -> impl Iterator<Item = &'a E
 }
 
 fn records(changes: &mut Changes, step: &Step<'_>, before: &Replica, after: &Replica) {
-    let (unsynced, left) = (before.disk().unsynced(), after.disk().unsynced());
+    let unsynced = before.disk().unsynced();
+    let left = after.disk().unsynced();
     let synced = match step.action {
         Action::Sync { .. } => 1,
         Action::Crash { keep, .. } => usize::from(*keep),

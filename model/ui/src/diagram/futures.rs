@@ -1,4 +1,5 @@
-//! A mutant's run beside that of the correct protocol, a row for each step. What differs is marked.
+//! Renders a mutant's run beside that of the correct protocol, with a row for each step. Marks the
+//! differences.
 
 use super::changes::{Change, Kind};
 use super::text::escape;
@@ -16,11 +17,11 @@ fn phrases(run: &TraceSteps, number: usize) -> Vec<String> {
     phrases.extend(changes.map(Change::text));
     // Each message stands alone, so that it is marked only if the other run does not send it.
     phrases.extend(sent.map(|sent| format!("to {}: {}", sent.names[1], sent.content())));
-    phrases.extend(step.told.values.iter().cloned());
+    phrases.extend(step.annotations.values.iter().cloned());
     phrases
 }
 
-/// Each cell of the state after a step.
+/// Describes each cell of the state table after a step.
 fn facts(run: &TraceSteps, number: usize) -> Vec<String> {
     let mut facts = Vec::new();
     for (name, cells) in run.rows.iter().zip(&run.steps[number].state_table.rows) {
@@ -30,7 +31,7 @@ fn facts(run: &TraceSteps, number: usize) -> Vec<String> {
     facts
 }
 
-/// The phrases of one side. Those that the `other` side lacks are marked.
+/// Renders the phrases of one side as a table cell. Marks those that the `other` side lacks.
 fn cell(phrases: &[String], other: &[String]) -> String {
     let marked = Vec::from_iter(phrases.iter().map(|phrase| {
         let tag = if other.contains(phrase) { "span" } else { "mark" };
@@ -43,7 +44,7 @@ fn cell(phrases: &[String], other: &[String]) -> String {
     )
 }
 
-/// The rows of the table, and the number of the first one in which the runs differ.
+/// Renders the rows of the table. Also returns the number of the first row in which the runs differ.
 pub(crate) fn side_by_side(
     wrong: &TraceSteps,
     correct: &TraceSteps,
@@ -61,7 +62,8 @@ pub(crate) fn side_by_side(
                 let same = *numbers.end();
                 syncs.extend((*numbers.start()..same).map(|sync| cell(&phrases(correct, sync), &[])));
                 let mut right = phrases(correct, same);
-                // Some differences are in no change and no message, such as what a restart forgets.
+                // Some differences, such as what a restart forgets, appear in no change and no message. So
+                // compare the states.
                 if left == right && (first.is_none() || is_mistaken) {
                     let has = facts(wrong, number);
                     let should_have = facts(correct, same);

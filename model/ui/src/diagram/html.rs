@@ -1,25 +1,26 @@
-//! The page: the picture, the whole state beside it, and keys to go from step to step.
+//! Renders a trace as an HTML page: the picture, the whole state beside it, and keys to go from step to step.
 
 use super::svg::{heads, picture, width};
 use super::text::escape;
 use super::trace_steps::{TakenBy, TraceSteps};
 use serde_json::json;
 
-/// The page as one HTML file that loads nothing else.
+/// Renders the page as one HTML file that loads nothing else.
 pub fn page(trace_steps: &TraceSteps) -> String {
     let steps = trace_steps.steps.iter().map(|step| {
+        let annotations = &step.annotations;
         json!({
             "description": step.description,
             "changes": step.changes.iter().map(|change| change.text()).collect::<Vec<_>>(),
             "sends": step.sends,
-            "mistakes": step.told.mistakes,
-            "notes": ([&step.told.values[..], &step.told.marks, &step.told.remarks].concat()),
-            "grid": step.told.grid,
+            "mistakes": annotations.mistakes,
+            "notes": ([&annotations.values[..], &annotations.marks, &annotations.remarks].concat()),
+            "grid": annotations.grid,
             "violations": step.violations,
             "state": step.state_table,
         })
     });
-    // The reader has come for what a node has done wrong, and that is in the last step.
+    // If a real node has done something wrong, open at the last step, which shows the error.
     let opens_at_end = trace_steps.divergence.is_some() || trace_steps.taken_by == TakenBy::Opaque;
     let data = json!({
         "opens_at_end": opens_at_end,

@@ -1,7 +1,7 @@
 //! A counterexample of the proof, prepared for drawing like a trace: a row for each node's state, and one for the action.
 
 use super::changes::{Change, Kind};
-use super::trace_steps::{BandRole, DrawnStep, TakenBy, Told, TraceSteps};
+use super::trace_steps::{Annotations, BandRole, DrawnStep, TakenBy, TraceSteps};
 use katakv_model_actors::MEMBERS;
 use katakv_model_actors::words::state_table::StateTable;
 use katakv_model_proof::Counterexample;
@@ -12,7 +12,7 @@ fn change(name: &str, value: &str) -> Change {
     let (kind, name) = name
         .strip_prefix("disk_")
         .map_or((Kind::Memory, name), |name| (Kind::Synced, name));
-    // A lane has room for the last entry of a log.
+    // A lane has room only for the last entry of a log.
     let value = value
         .rsplit(['[', ' '])
         .next()
@@ -45,7 +45,7 @@ fn role(rows: &Rows, node: usize) -> BandRole {
 }
 
 impl TraceSteps {
-    /// Prepares `found`.
+    /// Prepares a counterexample of the proof for drawing.
     pub fn of_counterexample(found: &Counterexample) -> TraceSteps {
         let drawn = |rows: &Rows, node: Option<usize>, description: String, changes| DrawnStep {
             node: node.map(|node| MEMBERS[node]),
@@ -54,7 +54,7 @@ impl TraceSteps {
             changes,
             band_roles: [0, 1, 2].map(|node| role(rows, node)).into(),
             violations: Vec::new(),
-            told: Told::default(),
+            annotations: Annotations::default(),
             state_table: StateTable::of_rows(
                 rows.iter().map(|row| row.1.to_vec()).collect(),
                 found.facts.clone(),

@@ -38,7 +38,7 @@ pub use recorded::{RecordedStep, effect_text};
 pub(crate) use sent_messages::{delivery_text, label as message_label};
 pub(crate) use stage::Stage;
 pub use svg::{Point, Svg, picture};
-pub(crate) use svg::{Sight, compact, excerpt};
+pub(crate) use svg::{Viewport, compact, excerpt};
 pub(crate) use text::escape;
 pub use text::wrap;
 pub use trace_steps::{Divergence, TraceSteps};

@@ -3,7 +3,7 @@
 
 use super::changes::{Change, GOES_ON, Kind};
 use super::sent_messages::SentMessage;
-use super::trace_steps::{BandRole, DrawnStep, TakenBy, Told, TraceSteps, sends};
+use super::trace_steps::{Annotations, BandRole, DrawnStep, TakenBy, TraceSteps, sends};
 use katakv_core::NodeId;
 use katakv_model_actors::words::state_table::StateTable;
 use katakv_model_actors::world::nodes::NODES;
@@ -11,29 +11,29 @@ use katakv_model_actors::world::nodes::NODES;
 /// How many letters of a record stand beside its disk.
 const RECORD_LETTERS_MAX: usize = 30;
 
-/// What an arrow stands for: a message, a request or a reply.
+/// The text of an arrow, which stands for a message, a request or a reply.
 #[derive(Clone, Default)]
 pub struct Caption {
-    /// In a few letters.
+    /// The short text.
     pub label: String,
-    /// In full.
+    /// The full text.
     pub text: String,
 }
 
 /// One step of a replica, or the start. There are at most six replicas, whose ids count from 0.
 #[derive(Clone, Default)]
 pub struct OpaqueStep {
-    /// Where it happens. The start is at no replica.
+    /// The replica that takes the step. `None` for the start.
     pub node: Option<NodeId>,
     /// The step as a sentence.
     pub description: String,
-    /// The message that it delivers, by its place among all that the steps send.
+    /// The message that the step delivers, as an index into all messages that the steps send.
     pub delivers: Option<usize>,
-    /// The messages that it sends: each from a replica, and to one.
+    /// The messages that the step sends, each with its sender and its receiver.
     pub sends: Vec<([NodeId; 2], Caption)>,
-    /// What clients ask.
+    /// The request that clients send in this step.
     pub request: Option<Caption>,
-    /// What clients are told.
+    /// The replies that clients get in this step.
     pub replies: Vec<Caption>,
     /// Whether the replica crashes and restarts.
     pub crashes: bool,
@@ -41,7 +41,7 @@ pub struct OpaqueStep {
     pub synced: Vec<String>,
     /// The records that a crash loses.
     pub lost: Vec<String>,
-    /// The records that the replica hands over.
+    /// The records that the replica hands to its disk.
     pub appended: Vec<String>,
     /// After the step: the epoch in which each replica says that it leads.
     pub leads: Vec<Option<u64>>,
@@ -51,18 +51,19 @@ pub struct OpaqueStep {
     pub network: Vec<String>,
     /// After the step: what clients know.
     pub clients: Vec<String>,
-    /// What stands below the step, such as that the faults end.
+    /// Remarks to show below the step, such as that the faults end.
     pub marks: Vec<String>,
-    /// What is wrong after the step.
+    /// The violation after the step, if there is one.
     pub violation: Option<String>,
 }
 
-/// Lanes have the ids of the model, which gives 3 to its client.
+/// The id of the lane of `replica`. Lanes use the model's node ids, in which 3 is the client.
 pub(super) fn lane_of(replica: NodeId) -> NodeId {
     NODES[usize::from(replica.0)]
 }
 
-/// Prepares `opaque`, which begins with the start. `rows` name the cells of each step.
+/// Prepares the steps `opaque` for drawing. The first of them is the start. `rows` has the names of the rows
+/// of each step's cells.
 pub fn of_opaque(title: &str, about: &str, rows: &[&'static str], opaque: &[&OpaqueStep]) -> TraceSteps {
     let sent_messages = messages(opaque);
     // A replica may join later.
@@ -81,10 +82,10 @@ pub fn of_opaque(title: &str, about: &str, rows: &[&'static str], opaque: &[&Opa
             _ => BandRole::Follower,
         })),
         violations: Vec::from_iter(step.violation.clone()),
-        told: Told {
+        annotations: Annotations {
             values: Vec::from_iter(step.replies.iter().map(|reply| format!("reply: {}", reply.text))),
             marks: step.marks.clone(),
-            ..Told::default()
+            ..Annotations::default()
         },
         state_table: StateTable {
             rows: step.cells.iter().map(padded).collect(),
@@ -106,7 +107,8 @@ pub fn of_opaque(title: &str, about: &str, rows: &[&'static str], opaque: &[&Opa
     }
 }
 
-/// First the messages between replicas, so that a delivery finds each at its place. Then those of clients.
+/// Collects all messages of the steps. Those between replicas come first, so that [`OpaqueStep::delivers`] is
+/// an index into the result. Those of clients follow.
 fn messages(opaque: &[&OpaqueStep]) -> Vec<SentMessage> {
     let mut of_replicas: Vec<SentMessage> = Vec::new();
     let mut of_clients = Vec::new();
@@ -130,7 +132,7 @@ fn messages(opaque: &[&OpaqueStep]) -> Vec<SentMessage> {
     of_replicas
 }
 
-/// The bytes of as many whole words of `record` as there is room for.
+/// The length in bytes of the label of `record`: as many whole words as there is room for.
 fn label_length(record: &str) -> usize {
     match record.char_indices().nth(RECORD_LETTERS_MAX) {
         Some((room, _)) => record[..room].rfind(' ').unwrap_or(room),
@@ -169,7 +171,7 @@ fn changes(before: &OpaqueStep, step: &OpaqueStep) -> Vec<Change> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::diagram::{Sight, compact, picture};
+    use crate::diagram::{Viewport, compact, picture};
 
     #[test]
     fn a_fourth_replica_has_a_lane_and_its_message_can_be_delivered() {
@@ -189,7 +191,7 @@ mod tests {
         };
         let steps = of_opaque("", "", &[], &[&start, &step]);
         let next = ["n0 crashes", "n0 → n3: hello"].map(str::to_owned);
-        let [small, heads] = compact(&steps, &Sight::at_end(&steps, &next));
+        let [small, heads] = compact(&steps, &Viewport::at_end(&steps, &next));
         assert!(small.contains("data-choice=\"1\">to n3: hi"), "{small}");
         assert!(heads.contains(">n3<") && !heads.contains("clients"), "{heads}");
         assert!(picture(&steps).contains("hi to n3"));

@@ -3,25 +3,25 @@
 use super::changes;
 use super::sent_messages::SentMessages;
 use super::text::shortened;
-use super::trace_steps::{BandRole, DrawnStep, TakenBy, Told, TraceSteps, sends};
+use super::trace_steps::{Annotations, BandRole, DrawnStep, TakenBy, TraceSteps, sends};
 use katakv_core::{Effect, Input, NodeId, REPLICAS};
 use katakv_model_actors::words::records::record_text;
 use katakv_model_actors::words::state_table::{NODE_ROWS, StateTable};
 use katakv_model_actors::{Action, CLIENT, ControlInput, MemNode, Msg};
 use katakv_model_process::text::joined;
 
-/// A real value may have a megabyte.
+/// Texts are cut after this many characters, because a real value may have a megabyte.
 const LETTERS_MAX: usize = 160;
 
 /// One step of a real replica.
 pub struct RecordedStep {
-    /// Where it stands in the recording.
+    /// The step's position in the recording.
     pub place: String,
-    /// What the replica got. Without an input it has started.
+    /// The replica's input. `None` if the step is the replica's start.
     pub input: Option<Input>,
-    /// The replica before it, if that is known.
+    /// The replica's state before the step, if that is known.
     pub before: Option<MemNode>,
-    /// The replica after it.
+    /// The replica's state after the step.
     pub after: MemNode,
     /// What the protocol has asked the node to do.
     pub effects: Vec<Effect>,
@@ -78,7 +78,8 @@ pub(super) fn short(text: &str) -> String {
 }
 
 impl TraceSteps {
-    /// Prepares `recorded`, which are steps of the replicas on `members`. `wrong` is what is wrong after the last one.
+    /// Prepares `recorded` for drawing. These are steps of the replicas on `members`. `wrong` is the
+    /// violation after the last step, if there is one.
     pub fn of_recording(
         title: String,
         members: &[NodeId],
@@ -86,7 +87,7 @@ impl TraceSteps {
         wrong: Option<String>,
     ) -> TraceSteps {
         let mut messages = SentMessages::between(members);
-        // Each replica begins as its first step has found it.
+        // The initial state of each replica is the state before its first step.
         let mut nodes = Vec::from_iter(members.iter().map(|member| {
             let first = recorded.iter().find(|step| step.after.id() == *member);
             first.and_then(|step| step.before.as_ref())
@@ -101,7 +102,7 @@ impl TraceSteps {
                 .map(|node| node.map_or(BandRole::Follower, BandRole::of))
                 .collect(),
             violations: Vec::new(),
-            told: Told::default(),
+            annotations: Annotations::default(),
             state_table: StateTable::of_nodes(nodes),
         };
         let mut steps = vec![drawn(&nodes)];

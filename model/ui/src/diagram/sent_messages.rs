@@ -1,4 +1,4 @@
-//! What became of each message: the step that sent it, and the steps that delivered it.
+//! Tracks each message of a trace: the step that sent it, and the steps that delivered it.
 
 use super::opaque::{Caption, lane_of};
 use super::recorded::{RecordedStep, short};
@@ -11,24 +11,26 @@ use katakv_model_process::text::joined;
 
 /// A message that a step has sent, or a batch of client requests.
 pub(super) struct SentMessage {
-    /// The lanes.
+    /// The lanes of the sender and the receiver.
     pub(super) from: NodeId,
     pub(super) to: NodeId,
-    /// Their names.
+    /// The names of the sender and the receiver.
     pub(super) names: [String; 2],
     pub(super) messages: Vec<Msg>,
-    /// What stands in their place, if they are not of our protocol.
+    /// The text to show instead of `messages`, if the program does not use our protocol.
     caption: Option<Caption>,
-    /// The step that sent it.
+    /// The step that sent the message.
     pub(super) sent: usize,
-    /// The steps that delivered it: several, on a network that duplicates.
+    /// The steps that delivered the message. A network that duplicates may deliver it several times.
     pub(super) delivered: Vec<usize>,
-    /// Its class on a stage: `wrong` if the correct protocol does not send it, `named` if a violation is about it.
+    /// The message's CSS class on a stage: `wrong` if the correct protocol does not send it, `named` if a
+    /// violation is about it.
     pub(super) mark: &'static str,
 }
 
 impl SentMessage {
-    /// One that is not of our protocol, and not delivered yet. An end is a replica, or else the clients.
+    /// Creates an undelivered message of a program that does not use our protocol. An end that is `None`
+    /// stands for the clients.
     pub(super) fn opaque(sent: usize, ends: [Option<NodeId>; 2], caption: &Caption) -> SentMessage {
         let [from, to] = ends.map(|end| end.map_or(CLIENT, lane_of));
         SentMessage {
@@ -43,18 +45,18 @@ impl SentMessage {
         }
     }
 
-    /// Whether it was sent and delivered in one step, as the requests and replies of clients that are no
-    /// actors.
+    /// Whether one step has both sent and delivered the message. That holds for the requests and replies of
+    /// clients that are not actors.
     pub(super) fn is_at_once(&self) -> bool {
         self.delivered.first() == Some(&self.sent)
     }
 
-    /// Whether it is such a reply.
+    /// Whether the message is a reply to a client that one step has both sent and delivered.
     pub(super) fn is_reply_at_once(&self) -> bool {
         self.is_at_once() && self.to == CLIENT
     }
 
-    /// Whether it is drawn beside the step that sent it, and not as an arrow between two steps.
+    /// Whether the message is drawn beside the step that sent it, and not as an arrow between two steps.
     pub(super) fn is_stub(&self) -> bool {
         self.delivered.is_empty() || self.is_reply_at_once()
     }
@@ -69,7 +71,7 @@ impl SentMessage {
         format!("{from} → {to}: {text}")
     }
 
-    /// The message without its ends, however long it is.
+    /// The message's full text, without its sender and receiver.
     pub(super) fn content(&self) -> String {
         match &self.caption {
             Some(caption) => caption.text.clone(),
@@ -77,17 +79,17 @@ impl SentMessage {
         }
     }
 
-    /// What [`delivery_text`] makes of the step that delivers the message.
+    /// The text that [`delivery_text`] returns for the step that delivers the message.
     pub(super) fn delivery(&self) -> String {
         format!("{} → {}: {}", self.names[0], self.names[1], self.content())
     }
 
-    /// The label, and `fate` if no step delivers the message.
+    /// The label, followed by `fate` if no step delivers the message.
     pub(super) fn label_with(&self, fate: &str) -> String {
         self.label() + if self.delivered.is_empty() { fate } else { "" }
     }
 
-    /// The message in a few letters.
+    /// A short text for the message.
     pub(super) fn label(&self) -> String {
         match &self.caption {
             Some(caption) => caption.label.clone(),
@@ -95,7 +97,7 @@ impl SentMessage {
         }
     }
 
-    /// The ends, for a picture in which the second client has a lane of its own.
+    /// The sender and the receiver, for a picture in which the second client has a lane of its own.
     pub(super) fn ends(&self) -> [NodeId; 2] {
         let second = node_name(SECOND_CLIENT);
         [(self.from, 0), (self.to, 1)].map(|(lane, end)| {
@@ -124,7 +126,7 @@ pub(crate) fn delivery_text(action: &Action) -> Option<String> {
     Some(between(*from, *to, msg))
 }
 
-/// What [`delivery_text`] makes of the step that delivers a message in flight.
+/// The text that [`delivery_text`] returns for the step that delivers `envelope`.
 pub(super) fn envelope_text(envelope: &Envelope) -> String {
     between(envelope.from, envelope.to, &envelope.msg)
 }
@@ -133,7 +135,8 @@ fn between(from: NodeId, to: NodeId, message: &Msg) -> String {
     format!("{} → {}: {message}", node_name(from), node_name(to))
 }
 
-/// Of an append its entries, of other messages what stands before the details.
+/// A short text for `message`. An append is named by its entries, and any other message by its text up to the
+/// details.
 pub(crate) fn label(message: &Msg) -> String {
     if let Msg::Peer(Message::Append { epoch, entries, .. }) = message {
         return match &entries[..] {
@@ -148,14 +151,15 @@ pub(crate) fn label(message: &Msg) -> String {
     text[..end.unwrap_or(text.len())].to_owned()
 }
 
-/// The messages of a trace, while its steps are taken.
+/// Collects the messages of a trace, step by step.
 pub(super) struct SentMessages {
     pub(super) all: Vec<SentMessage>,
     /// Whether a message stays on the network after its delivery.
     duplicates: bool,
-    /// Whether of two equal messages the later one is delivered. On the way into a cycle, the earlier one was lost.
+    /// Whether a delivery takes the later of two equal messages. That is right for a path into a cycle, on
+    /// which the earlier one was lost.
     pub(super) delivers_latest: bool,
-    /// Of real nodes: each lane, and the node in it.
+    /// Each lane, and the real node that it shows. Empty for a trace of the model.
     lanes: Vec<(NodeId, NodeId)>,
 }
 
@@ -169,7 +173,7 @@ impl SentMessages {
         }
     }
 
-    /// Those of real nodes.
+    /// Creates a collector for the messages between the real nodes `members`.
     pub(super) fn between(members: &[NodeId]) -> SentMessages {
         SentMessages {
             lanes: NODES.into_iter().zip(members.iter().copied()).collect(),
@@ -181,7 +185,7 @@ impl SentMessages {
         Some(self.lanes.iter().find(|(_, member)| *member == node)?.0)
     }
 
-    /// Takes the step with this number, of the real node in `lane`.
+    /// Records what step `number` of the real node in `lane` delivers and sends.
     pub(super) fn take_recorded(&mut self, number: usize, lane: NodeId, step: &RecordedStep) {
         match &step.input {
             Some(Input::Receive { from, message }) => {
@@ -228,12 +232,12 @@ impl SentMessages {
         }
     }
 
-    /// Takes the step with this number: what it delivers and what it sends.
+    /// Records what step `number` of the model delivers and sends.
     pub(super) fn take(&mut self, number: usize, cluster: &Cluster, step: &Step<'_>) {
         let node = step.action.node();
         if let Action::Deliver { from, msg, .. } = step.action {
             match *from {
-                // Only now is it known to which replica the read has gone.
+                // The replica that gets the second client's read is known only at the delivery.
                 SECOND_CLIENT => self.send(number, SECOND_CLIENT, node, vec![msg.clone()], true),
                 from => self.deliver(number, from, node, msg),
             }
@@ -263,7 +267,7 @@ impl SentMessages {
                 Effect::Persist(_) | Effect::Arm(_) => {}
             }
         }
-        // The client actor's request is no effect of a replica.
+        // The client actor's request is not among a replica's effects, so take it from the network.
         if let Action::ClientRequest { .. } = step.action
             && node != CLIENT
         {
@@ -282,7 +286,7 @@ impl SentMessages {
         let names = [from, to].map(name);
         // All clients are in one lane.
         let [from, to] = [from, to].map(|end| if end == SECOND_CLIENT { CLIENT } else { end });
-        // A network that duplicates keeps one of each.
+        // A network that duplicates keeps only one copy of equal messages.
         let is_known = |other: &SentMessage| messages.iter().all(|message| other.is(from, to, message));
         if self.duplicates && !is_at_once && self.all.iter().any(is_known) {
             return;

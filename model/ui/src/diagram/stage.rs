@@ -17,10 +17,10 @@ use katakv_model_trace::{Description, short_text};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// So many entries fit across the stage, in the logs of all nodes together.
+/// How many entries fit across the stage, in the logs of all nodes together.
 const ENTRIES_MAX: usize = 17;
 
-/// A path, and what is marked on it.
+/// Shows a path in the Explorer one step at a time, and marks its mistakes and its violation.
 pub(crate) struct Stage<'a> {
     cluster: &'a Cluster,
     path: &'a Explained,
@@ -64,7 +64,7 @@ impl<'a> Stage<'a> {
             {
                 stage.steps.steps[number].node = Some(SECOND_CLIENT);
             }
-            stage.steps.steps[number].told.brief = stage.lines(number);
+            stage.steps.steps[number].annotations.brief = stage.lines(number);
         }
         stage
     }
@@ -75,7 +75,8 @@ impl<'a> Stage<'a> {
         Some((&self.path.states[index], &self.path.claimed.trace.steps[index]))
     }
 
-    /// For a step with a mistake: the state that the correct protocol reaches instead, and what it sends.
+    /// The state that the correct protocol reaches in step `number`, and the messages that it sends. `None`
+    /// if that step has no mistake.
     fn correct(&self, number: usize) -> Option<(State, Vec<SentMessage>)> {
         self.path
             .mistakes
@@ -126,7 +127,7 @@ impl<'a> Stage<'a> {
         says(&["read", "reply"]) && last.is_some_and(|last| std::ptr::eq(last, sent))
     }
 
-    /// The lines of a step in the timeline, with their classes.
+    /// The lines of a step in the timeline, each with its CSS class.
     fn lines(&self, number: usize) -> Vec<(&'static str, String)> {
         let drawn = &self.steps.steps[number];
         let sent = || self.steps.sent_messages.iter();
@@ -169,7 +170,7 @@ impl<'a> Stage<'a> {
         }
         let correct = self.correct(number).map_or(Vec::new(), |(_, sent)| sent);
         let quoted = Vec::from_iter(sent().filter(|it| it.sent == number).chain(&correct));
-        for (class, text) in &drawn.told.outputs {
+        for (class, text) in &drawn.annotations.outputs {
             let plain = quoted.iter().fold(without_ids(text), |text, it| {
                 let [full, words] = [without_ids(&it.content()), label_beside(it, &quoted)];
                 text.replace(&format!("“{full}”"), &format!("“{words}”"))
@@ -179,7 +180,8 @@ impl<'a> Stage<'a> {
                 figure::with_verbs(&with_ranges(&plain), &self.path.states),
             ));
         }
-        // Without a known mistake, the entries of the violation are where to begin.
+        // If no mistake is known, point the reader to where each entry that the violation names first
+        // appears.
         for id in BTreeSet::from_iter(self.named_entries().filter(|_| self.path.mistakes.is_empty())) {
             let holds = |it: &Arc<Replica>| it.node().log().epoch_at(id.index) == Some(id.epoch);
             if self.path.states.iter().position(|it| it.all().any(holds)) == Some(number) {
@@ -187,16 +189,18 @@ impl<'a> Stage<'a> {
             }
         }
         lines.extend(self.path.values[number].iter().map(|it| ("value", it.clone())));
-        lines.extend(drawn.told.marks.iter().map(|mark| ("role", mark.clone())));
+        lines.extend(drawn.annotations.marks.iter().map(|mark| ("role", mark.clone())));
         if self.violation.is_some_and(|(step, _)| step == number) {
             lines.push(("named", "⚠ the promise is broken".to_owned()));
         }
         lines
     }
 
-    /// What is drawn of each node: its disk, and what else changes on the path or is in the `story`.
+    /// Chooses the details to draw of each node: its disk, and whatever else changes on the path or occurs in
+    /// the `story`.
     fn details(&self, story: &str) -> Vec<Detail> {
-        let (states, scope) = (&self.path.states, &self.cluster.scope);
+        let states = &self.path.states;
+        let scope = &self.cluster.scope;
         let votes = |state: &State| state.replicas().map(|it| it.node().hard().vote);
         let has_votes = states.iter().any(|state| votes(state) != votes(&states[0]));
         let may_say = |words: &[&str]| story.is_empty() || words.iter().any(|word| story.contains(word));
@@ -214,7 +218,7 @@ impl<'a> Stage<'a> {
         wanted.into_iter().flatten().collect()
     }
 
-    /// The messages around the state after step `now`. `next` has the deliveries that can follow.
+    /// The notes for the messages to draw after step `now`. `next` has the deliveries that can follow.
     fn notes(&self, now: usize, correct: &[SentMessage], next: &[String]) -> Vec<Note> {
         let all = || self.steps.sent_messages.iter();
         let own = || all().filter(|it| it.sent == now);
@@ -227,7 +231,8 @@ impl<'a> Stage<'a> {
             }
         };
         let mut notes = Vec::new();
-        // No step of the path has sent a token, or a message that was in flight at its start.
+        // The delivered message may have no sending step: it may be a session token, or have been in flight
+        // at the start of the path.
         if let Some((_, action @ Action::Deliver { from, to, msg })) = self.step(now)
             && all().all(|it| !it.delivered.contains(&now) || it.is_reply_at_once())
         {
@@ -256,8 +261,10 @@ impl<'a> Stage<'a> {
             .run
             .is_some_and(|run| run.faulty_steps < now);
         for envelope in self.path.states[now].network().envelopes().rev() {
-            let (ends, delivery) = ([envelope.from, envelope.to], envelope_text(envelope));
-            // The model keeps lost messages, and the idle ones of the election before the start.
+            let ends = [envelope.from, envelope.to];
+            let delivery = envelope_text(envelope);
+            // Do not show every message in flight. The model keeps lost messages, and leftovers from the
+            // election before the start.
             let is_sent = || all().any(|it| it.sent < now && it.delivery() == delivery);
             let waits = next.contains(&delivery) || !have_faults_ended && is_sent();
             if just_sent.extract_if(.., |it| *it == delivery).next().is_some() || !waits {
@@ -311,9 +318,11 @@ impl<'a> Stage<'a> {
         }))
     }
 
-    /// The markup of step `now` in words, and of the cluster after it. `story` is the text above the stage.
+    /// Renders step `now` in words, and the cluster after it. `story` is the text above the stage.
     pub(crate) fn markup(&self, now: usize, next: &[String], story: &str) -> String {
-        let (state, details, correct) = (&self.path.states[now], self.details(story), self.correct(now));
+        let state = &self.path.states[now];
+        let details = self.details(story);
+        let correct = self.correct(now);
         let mut figure = Figure::of(self.cluster, state);
         figure.details = &details;
         figure.entries_max = ENTRIES_MAX / state.all().count();
@@ -344,7 +353,8 @@ impl<'a> Stage<'a> {
     }
 }
 
-/// A request that arrives at once is the step's input, whatever the protocol.
+/// Whether `others` contain a message like `sent`. A request that arrives at once always counts as contained,
+/// because it is the step's input under any protocol.
 fn is_among<'a>(sent: &SentMessage, others: impl IntoIterator<Item = &'a SentMessage>) -> bool {
     let is_same = |it: &SentMessage| (it.to, &it.messages) == (sent.to, &sent.messages);
     sent.is_at_once() && !sent.is_reply_at_once() || others.into_iter().any(is_same)

@@ -1,6 +1,6 @@
-//! Text in markup and in lines.
+//! Escapes, wraps and shortens text.
 
-/// `text` as markup. Characters that XML does not allow are replaced.
+/// Escapes `text` for markup. Characters that XML does not allow are replaced.
 pub(crate) fn escape(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for letter in text.chars() {
@@ -20,7 +20,7 @@ pub(crate) fn escape(text: &str) -> String {
     escaped
 }
 
-/// Lines of at most `width` letters. A word that is longer than a line is cut.
+/// Wraps `text` into lines of at most `width` characters. A word that is longer than a line is split.
 pub fn wrap(text: &str, width: usize) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
     for word in text.split_whitespace() {
@@ -38,8 +38,8 @@ pub fn wrap(text: &str, width: usize) -> Vec<String> {
     lines
 }
 
-/// At most `width` letters of `text`. If some are missing, it ends with `…`, after a whole part if there is
-/// one.
+/// Shortens `text` to at most `width` characters. A shortened text ends with `…`, and stops at its first
+/// comma if it has one.
 pub(super) fn shortened(text: &str, width: usize) -> String {
     if text.chars().count() <= width {
         return text.to_owned();

@@ -17,15 +17,15 @@ use serde::Serialize;
 
 /// A trace, prepared for drawing.
 pub struct TraceSteps {
-    /// What the trace is of.
+    /// The title, which says what the trace shows.
     pub title: String,
     /// What is wrong with the mutant, or what the scope is for.
     pub about: String,
-    /// Where a real node does something else than the model, if one does.
+    /// How a real node differs from the model, if one does.
     pub divergence: Option<Divergence>,
     /// The nodes of the lanes.
     pub(crate) members: Vec<NodeId>,
-    /// The names of the rows of each state.
+    /// The names of the rows of each step's state table.
     pub(crate) rows: Vec<&'static str>,
     /// The initial state, and then each step.
     pub(super) steps: Vec<DrawnStep>,
@@ -37,7 +37,7 @@ pub struct TraceSteps {
     pub(super) taken_by: TakenBy,
 }
 
-/// What has taken the steps.
+/// The source of a trace's steps.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum TakenBy {
     /// The model, or our own nodes.
@@ -70,18 +70,18 @@ pub struct Divergence {
 
 /// One step, or the initial state.
 pub(super) struct DrawnStep {
-    /// Where it happens. The initial state is at no replica.
+    /// The node that takes the step. `None` for the initial state.
     pub(super) node: Option<NodeId>,
     pub(super) description: String,
-    /// The messages that it sends.
+    /// The messages that the step sends.
     pub(super) sends: Vec<String>,
     pub(super) changes: Vec<Change>,
-    /// What each replica is after it.
+    /// The role of each replica after the step.
     pub(super) band_roles: Vec<BandRole>,
-    /// Why properties are violated after it that held before.
+    /// An explanation of each violation that first appears after the step.
     pub(super) violations: Vec<String>,
-    pub(super) told: Told,
-    /// The whole state after it.
+    pub(super) annotations: Annotations,
+    /// The whole state after the step.
     pub(super) state_table: StateTable,
 }
 
@@ -91,22 +91,22 @@ impl DrawnStep {
     }
 }
 
-/// What only a step of the model has.
+/// The explanations of a step. Most of them exist only for a step of the model.
 #[derive(Default)]
-pub(super) struct Told {
-    /// What a mutant does wrong in it, and what it should have done.
+pub(super) struct Annotations {
+    /// What a mutant does wrong in the step, and what it should have done.
     pub(super) mistakes: Vec<String>,
     /// The node's decision, and the values that the user has asked to see.
     pub(super) values: Vec<String>,
-    /// That the faults end after it, or that a cycle begins.
+    /// Notices that the faults end after the step, or that a cycle begins.
     pub(super) marks: Vec<String>,
-    /// After the last step, what else is known.
+    /// Further remarks on the end of the path. Only the last step has any.
     pub(super) remarks: Vec<String>,
-    /// The markup of the nodes.
+    /// The markup of the nodes after the step.
     pub(super) grid: String,
     /// What a mutant's step does, and what the correct protocol does instead: lines with their classes.
     pub(super) outputs: Vec<(&'static str, String)>,
-    /// The lines that stand for the whole step beside a stage, with their classes.
+    /// The lines that sum up the step beside a stage, each with its CSS class.
     pub(super) brief: Vec<(&'static str, String)>,
 }
 
@@ -132,12 +132,12 @@ impl BandRole {
 }
 
 impl TraceSteps {
-    /// The lanes of the replicas, from the left. Each has the id that the model has there.
+    /// The lanes of the replicas, from the left. Each lane is named by the model's node id at that position.
     pub(super) fn lanes(&self) -> impl Iterator<Item = NodeId> + use<> {
         NODES.into_iter().take(self.members.len())
     }
 
-    /// Prepares `trace`.
+    /// Replays `trace`, and prepares it for drawing.
     pub fn of(trace: &Trace) -> Result<TraceSteps, ReplayError> {
         let explainer = Explainer::of(trace)?;
         Ok(TraceSteps::drawn(
@@ -147,7 +147,8 @@ impl TraceSteps {
         ))
     }
 
-    /// Prepares a path through `cluster`. Only a page needs a grid for each step.
+    /// Prepares a path through `cluster` for drawing. `has_grids` also renders the nodes after each step,
+    /// which only a page needs.
     pub fn drawn(cluster: &Cluster, explained: &Explained, has_grids: bool) -> TraceSteps {
         let Claimed { trace, claim } = &explained.claimed;
         let mut sent_messages = SentMessages::new(cluster.scope.network);
@@ -170,7 +171,7 @@ impl TraceSteps {
                     _ => action.node(),
                 });
                 let description = Description::of(cluster, before, action);
-                step.told.values.splice(..0, description.decision());
+                step.annotations.values.splice(..0, description.decision());
                 step.description = description.event;
                 step.changes.extend(changes::of(&taken));
             }
@@ -183,7 +184,7 @@ impl TraceSteps {
                 sent_messages.iter().filter(|sent| sent.sent == number),
             );
         }
-        steps[trace.steps.len()].told.remarks = explained.remarks.clone();
+        steps[trace.steps.len()].annotations.remarks = explained.remarks.clone();
         let (title, mut about) = match trace.mutant.as_deref().and_then(mutants::find) {
             Some(mutant) => (
                 format!("{} in the scope {}", mutant.name, trace.scope),
@@ -231,14 +232,12 @@ impl TraceSteps {
     }
 }
 
-/// What there is to say about the state after so many steps.
+/// Describes the state after `number` steps. The caller adds what the last of these steps has done.
 fn state_after(cluster: &Cluster, explained: &Explained, number: usize, has_grid: bool) -> DrawnStep {
     let Explained { states, failures, .. } = explained;
-    let (state, run, previous) = (
-        &states[number],
-        explained.claimed.claim.run,
-        number.checked_sub(1),
-    );
+    let state = &states[number];
+    let run = explained.claimed.claim.run;
+    let previous = number.checked_sub(1);
     let violated = properties::violated(cluster, state);
     let violated_before = previous.map_or(0, |before| properties::violated(cluster, &states[before]));
     let mut violations = properties::reasons(cluster, state, violated & !violated_before);
@@ -277,7 +276,7 @@ fn state_after(cluster: &Cluster, explained: &Explained, number: usize, has_grid
         changes: Vec::from_iter(is_mistaken.then(changes::mistake)),
         band_roles: state.all().map(|replica| BandRole::of(replica.node())).collect(),
         violations,
-        told: Told {
+        annotations: Annotations {
             mistakes,
             values: explained.values[number].clone(),
             marks: run.map(|run| run.before(number + 1)).unwrap_or_default(),
@@ -290,7 +289,8 @@ fn state_after(cluster: &Cluster, explained: &Explained, number: usize, has_grid
     }
 }
 
-/// The model keeps a lost message in flight. `lines` are those of the messages of `state`, and the faults have ended at `end`.
+/// Marks the messages that the end of the faults has lost, because the model keeps them in flight. `lines`
+/// has one line for each message of `state`, and the faults have ended in the state `end`.
 fn mark_lost(lines: &mut [String], state: &State, end: &State, run: FairRun) {
     let mut lost = Vec::from_iter(end.network().envelopes().filter(|it| !liveness::is_repeated(it)));
     for (line, envelope) in lines.iter_mut().zip(state.network().envelopes()) {
@@ -305,7 +305,7 @@ fn mark_lost(lines: &mut [String], state: &State, end: &State, run: FairRun) {
     }
 }
 
-/// If a property of sessions is violated: what each session would get from each replica.
+/// Describes what each session would get from each replica, if a property of sessions is violated.
 fn sessions(cluster: &Cluster, state: &State, violated: u64) -> Vec<String> {
     let of_sessions = [
         "read your writes",
@@ -357,14 +357,14 @@ fn initial_text(state: &State) -> String {
     }
 }
 
-/// The messages of a step, in a trace that has ended.
+/// Describes the messages that a step sends, and says which of them the trace does not deliver.
 pub(super) fn sends<'a>(taken_by: TakenBy, sent: impl Iterator<Item = &'a SentMessage>) -> Vec<String> {
     by_receivers(sent.filter(|sent| !sent.is_at_once()), |sent| {
         sent.label_with(&format!(", {}", taken_by.undelivered()))
     })
 }
 
-/// Messages, those with the same text in one line: `to n1 and n2: Append e1:2`.
+/// Describes messages, with one line for all that have the same text: `to n1 and n2: Append e1:2`.
 pub(super) fn by_receivers<'a>(
     sent: impl Iterator<Item = &'a SentMessage>,
     text_of: impl Fn(&SentMessage) -> String,

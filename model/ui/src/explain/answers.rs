@@ -1,4 +1,5 @@
-//! A mistake that is in no step. Properties ask every replica in every state what it would answer or decide.
+//! Finds a mistake that is not in any step. In every state, properties ask each replica what it would answer
+//! or decide, and a mutant may give a wrong answer.
 
 use katakv_core::{AckLevel, EntryId, Epoch, Index, Log, Reply, SessionRead, Store};
 use katakv_model_actors::{Cluster, MemNode, State};
@@ -7,16 +8,17 @@ use katakv_model_search::decisions;
 /// What a replica would say if it were asked.
 #[derive(PartialEq)]
 struct Answer {
-    /// The method of `Mutation` that gives it.
+    /// The method of `Mutation` that gives the answer.
     method: &'static str,
-    /// Words that follow “were asked”.
+    /// The question, as the words that follow “were asked”.
     question: String,
     about: Option<EntryId>,
     answer: String,
 }
 
-/// An answer in `state` that differs from the correct one. One about what the `violation` names comes first.
-pub(super) fn wrong_one(
+/// Finds an answer in `state` that differs from the correct one, and returns a sentence on each. Prefers an
+/// answer about an entry and a node that the `violation` names.
+pub(super) fn wrong_answer(
     mutant: &Cluster,
     correct: &Cluster,
     state: &State,
@@ -67,7 +69,8 @@ pub(super) fn wrong_one(
 }
 
 fn answers(cluster: &Cluster, state: &State, node: &MemNode) -> Vec<Answer> {
-    let (rules, mut answers) = (cluster.rules, Vec::new());
+    let rules = cluster.rules;
+    let mut answers = Vec::new();
     let mut add = |method, question, about, answer| {
         answers.push(Answer {
             method,
@@ -95,7 +98,7 @@ fn answers(cluster: &Cluster, state: &State, node: &MemNode) -> Vec<Answer> {
         );
         add("session_read", question, Some(ack.at), answer);
     }
-    // Every entry that there is, or that could come next.
+    // Ask about every entry id that exists, or that could come next.
     let nodes = || state.all().map(|replica| replica.node());
     let epochs = 1 + nodes().map(|node| node.epoch().0).max().unwrap_or_default();
     let indexes = 1 + nodes()
@@ -140,7 +143,8 @@ fn answers(cluster: &Cluster, state: &State, node: &MemNode) -> Vec<Answer> {
         );
     }
     if cluster.scope.transactions > 0 {
-        let (key, since) = (cluster.key(), node.applied());
+        let key = cluster.key();
+        let since = node.applied();
         let confirms = rules.confirms(node, &[(key.clone(), katakv_core::Absence { since })].into());
         let question = format!(
             "whether {key} has been absent since {since}, by its log up to {}",

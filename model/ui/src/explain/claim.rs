@@ -1,4 +1,4 @@
-//! Whether the claim of a trace is violated, and by which values.
+//! Checks whether the claim of a trace is violated, and by which values.
 
 use super::{Explained, Explainer, Test};
 use katakv_model_actors::{Action, State};
@@ -10,11 +10,11 @@ use katakv_model_search::recoverability::{self, TIMERS_MAX};
 use katakv_model_trace::FairRun;
 use std::iter;
 
-/// In a longer trace that does not say where its faults end, that place is not looked for.
+/// The longest trace for which the end of the faults is guessed, if the trace does not state it.
 const GUESSED_STEPS_MAX: usize = 200;
 
 impl Explainer {
-    /// Fills in the failures, and remarks on the claim.
+    /// Evaluates the claim, and fills in the failures and remarks of `explained`.
     pub(super) fn check_claim(&self, explained: &mut Explained) -> Result<(), Trouble> {
         let end = explained.claimed.trace.steps.len();
         let is_whole = explained.claimed.trace.steps == self.claimed.trace.steps;
@@ -37,7 +37,8 @@ impl Explainer {
             }
             Test::Find(wanted) => {
                 let moment = self.moment(explained, end);
-                let (is_true, why) = (wanted.is_true(&moment)?, because(&**wanted, &moment));
+                let is_true = wanted.is_true(&moment)?;
+                let why = because(&**wanted, &moment);
                 explained
                     .remarks
                     .push(format!("`{}` is {is_true} here{why}.", wanted.text()));
@@ -58,7 +59,8 @@ impl Explainer {
                 let remark = |sentence| format!("The path has not passed this milestone: {sentence}.");
                 explained.remarks.extend(missed.map(remark));
             }
-            // Only a search can tell that of any other state.
+            // Check only the end of the whole trace. For any other state, only a search can tell whether the
+            // replicas recover.
             Test::Recovers if is_whole => {
                 let is_stuck =
                     recoverability::without_repair(self.cluster(), &explained.states[end]).is_some();
@@ -95,7 +97,8 @@ impl Explainer {
         property.follow(&self.runs, points.into_iter(), run, fair)
     }
 
-    /// For a trace of an older release, or one without its claim: the earliest end of the faults after which it is a counterexample.
+    /// Finds the earliest end of the faults that makes the trace a counterexample. A trace of an older
+    /// release, or one without its claim, does not state that end.
     fn guess_run(&self, property: &Liveness, explained: &Explained) -> Result<Option<FairRun>, Trouble> {
         let steps = explained.claimed.trace.steps.len();
         let nodes = explained.states[0].all().map(|replica| Some(replica.node().id()));
@@ -161,7 +164,8 @@ fn because(condition: &dyn Condition, moment: &Moment<'_>) -> String {
     String::from_iter(condition.why(moment).map(|why| format!(": {why}")))
 }
 
-/// A sentence on `steps`, of which the first has the number `first`. `states` begin with the one before it.
+/// Describes the cycle `steps` in a sentence. Its first step has the number `first`, and `states` begin with
+/// the state before that step.
 fn cycle(first: usize, states: &[State], steps: &[Action]) -> String {
     let numbers = match steps.len() {
         1 => format!("step {first}"),

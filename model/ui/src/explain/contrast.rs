@@ -1,14 +1,14 @@
-//! Two outcomes of a step as sentences: the one with a mistake, and the one without.
+//! Describes two outcomes of a step in sentences: the one with a mistake, and the one without.
 
 use katakv_model_actors::words::records::without_ids;
 use katakv_model_process::text::clauses;
 use katakv_model_trace::difference::Difference;
 
-/// In so many topics a difference is told. The later ones mostly follow from the first.
+/// The most topics that the description of a difference mentions. Later topics mostly follow from the first.
 const TOPICS_MAX: usize = 2;
 
-/// These topics are a replica's own bookkeeping, or follow from others. They are told only if nothing else
-/// differs.
+/// These topics are a replica's own bookkeeping, or follow from others. They are mentioned only if nothing
+/// else differs.
 const MINOR: [&str; 9] = [
     "leader",
     "durable",
@@ -21,14 +21,15 @@ const MINOR: [&str; 9] = [
     "elected",
 ];
 
-/// A sentence on what `who` does, and one on the correct protocol. `None` if no phrase tells the sides apart.
+/// Returns a sentence on what `who` does, and one on what the correct protocol does. `None` if no phrase
+/// tells the sides apart.
 pub(super) fn sentences(who: &str, difference: &Difference) -> Option<[String; 2]> {
-    let topics = Some(telling_topics(difference)).filter(|it| !it.is_empty())?;
+    let topics = Some(relevant_topics(difference)).filter(|it| !it.is_empty())?;
     let who = match difference.topics() {
         [("router", _), ..] => "the router",
         _ => who,
     };
-    // An omission is told only if it matters more than what the mutant does.
+    // Mention an omission only if it matters more than what the mutant does.
     let omitted = topics.iter().take_while(|[wrong, _]| wrong.is_empty());
     let omitted = omitted.flat_map(|[_, right]| right).map(|it| negated(it));
     let wrong = clauses(omitted.chain(topics.iter().flat_map(|[wrong, _]| wrong.clone())));
@@ -49,7 +50,7 @@ pub(super) fn pair(who: &str, wrong: &str, right: &str) -> [String; 2] {
     ]
 }
 
-/// `does not send …` for `sends …`.
+/// Negates a phrase: `sends …` becomes `does not send …`.
 fn negated(phrase: &str) -> String {
     let (verb, rest) = phrase.split_at(phrase.find([' ', ',']).unwrap_or(phrase.len()));
     let verb = match verb {
@@ -61,20 +62,20 @@ fn negated(phrase: &str) -> String {
     format!("does not {verb}{rest}")
 }
 
-/// The phrases of both sides for each topic that is worth telling.
-fn telling_topics(difference: &Difference) -> Vec<[Vec<String>; 2]> {
+/// The phrases of both sides for each topic that is worth mentioning.
+fn relevant_topics(difference: &Difference) -> Vec<[Vec<String>; 2]> {
     let mut topics = Vec::from_iter(difference.topics().iter().map(|(topic, sides)| {
         let plain = |phrases: &Vec<String>| Vec::from_iter(phrases.iter().map(|phrase| without_ids(phrase)));
         (*topic, sides.each_ref().map(plain))
     }));
     topics.retain(|(_, [wrong, right])| wrong != right);
-    // A leader sends what it has recorded.
+    // A leader sends the entries that it has recorded, so the message would only repeat the record.
     if let [("record", _), ("message", sent), ..] = &topics[..]
         && sent.iter().flatten().all(|phrase| phrase.contains("“Append "))
     {
         topics.remove(1);
     }
-    // A replica that starts over as a learner has no epoch and no vote for that reason.
+    // A replica that starts over as a learner has no epoch and no vote, so these topics add nothing.
     if topics.iter().any(|(topic, _)| *topic == "membership") {
         topics.retain(|(topic, _)| !["epoch", "vote"].contains(topic));
     }

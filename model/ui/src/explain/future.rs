@@ -1,6 +1,6 @@
-//! The other future of a counterexample: its steps under the correct rules.
+//! Replays the steps of a mutant's counterexample under the correct rules.
 
-use super::mistakes::{FAIR_STEPS_MAX, Harm, Taken, Trial, Wrong, attempt, enabled};
+use super::mistakes::{FAIR_STEPS_MAX, Harm, Taken, Trial, WrongPlaces, attempt, enabled};
 use super::{Explained, Explainer};
 use katakv_model_actors::{Action, State, scopes};
 use katakv_model_process::text::{clauses, listed};
@@ -10,19 +10,19 @@ use katakv_model_trace::{Claimed, FairRun, Trace};
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
-/// What the correct protocol makes of a mutant's path.
+/// The run of the correct protocol that corresponds to a mutant's path.
 pub struct CorrectFuture {
     /// A path of the correct protocol, with the question of the mutant's path.
     pub claimed: Claimed,
-    /// For each step of the mutant: the numbers of the steps in its place, or why there is none. All but the
-    /// last of them are syncs, for which the correct protocol waits. In place of a cycle, the path goes on
-    /// beyond them.
+    /// For each step of the mutant, the numbers of the corresponding correct steps, or why there is none. All
+    /// but the last step of a range are syncs, for which the correct protocol waits. If the mutant's path
+    /// ends in a cycle, the correct path goes on beyond these steps.
     pub counterparts: Vec<Result<RangeInclusive<usize>, String>>,
-    /// A sentence on the violation that is gone, if it is.
+    /// A sentence that says that the violation is gone. `None` if it remains.
     pub ending: Option<String>,
 }
 
-/// Why the correct protocol, after the steps `so_far`, has no step in the place of `taken`.
+/// Explains why the correct protocol, after the steps `so_far`, has no step that corresponds to `taken`.
 fn why_not(trial: &Trial<'_>, taken: &Taken, so_far: &[Taken]) -> String {
     let correct = &trial.correct.faulty;
     let first = correct.initial();
@@ -32,7 +32,9 @@ fn why_not(trial: &Trial<'_>, taken: &Taken, so_far: &[Taken]) -> String {
     let is_in_flight = |state: &State| {
         let mut envelopes = state.network().envelopes();
         envelopes.any(|it| {
-            let (from, to, msg) = (it.from, it.to, it.msg.clone());
+            let from = it.from;
+            let to = it.to;
+            let msg = it.msg.clone();
             Action::Deliver { from, to, msg } == taken.action
         })
     };
@@ -83,20 +85,22 @@ fn difference(steps: &[Action], taken: &[Taken]) -> Option<String> {
     (!phrases.is_empty()).then(|| format!("On the initial path, the correct protocol {}.", clauses(phrases)))
 }
 
-/// A fair run of the correct protocol that begins like `taken`: how many of those steps it keeps, and its
-/// further steps up to the goal of `property`.
+/// Finds a fair run of the correct protocol that begins like `taken`. Returns how many of those steps it
+/// keeps, and its further steps up to the goal of `property`.
 fn to_the_goal(
     trial: &Trial<'_>,
     property: &Liveness,
     run: FairRun,
     taken: &[Taken],
 ) -> Option<(usize, Vec<Action>)> {
-    let (runs, (faulty, fair)) = (trial.correct, taken.split_at(run.faulty_steps));
+    let runs = trial.correct;
+    let (faulty, fair) = taken.split_at(run.faulty_steps);
     let end = match faulty.last() {
         Some(last) => Point::faulty(last.transition.state.clone(), Some((&last.before, &last.action))),
         None => Point::faulty(runs.faulty.initial(), None),
     };
-    let (mut point, mut kept) = (runs.end_faults(&end, run.away), faulty.len());
+    let mut point = runs.end_faults(&end, run.away);
+    let mut kept = faulty.len();
     for Taken { action, .. } in fair {
         let mut possible = runs.steps(&point).into_iter();
         let Some(next) = possible.find(|next| next.step() == Some(action)) else {
@@ -115,7 +119,8 @@ fn to_the_goal(
     None
 }
 
-/// The trace of a fair run. The end of the faults loses messages, which an ordered network would have to deliver first.
+/// Makes a trace of the `steps` of a fair run, on an unordered network if necessary. The end of the faults
+/// loses messages, which an ordered network would have to deliver first.
 fn possible(trial: &Trial<'_>, steps: Vec<Action>) -> Option<Trace> {
     let scope = trial.correct.faulty.scope;
     let scopes = [scope]
@@ -142,12 +147,13 @@ impl Explainer {
             states,
             harm: Harm::Stuck,
         };
-        let taken = trial.take_again(steps.len(), &Wrong::new());
+        let taken = trial.take_again(steps.len(), &WrongPlaces::new());
         let difference = difference(steps, &taken);
         (taken.into_iter().map(|taken| taken.action).collect(), difference)
     }
 
-    /// `None` unless `explained` is a counterexample of a mutant.
+    /// Replays the path under the correct rules. Returns `None` unless `explained` is a counterexample of a
+    /// mutant.
     pub fn correct_future(&self, explained: &Explained) -> Option<CorrectFuture> {
         let Claimed { trace, claim } = &explained.claimed;
         let trial = Trial {
@@ -157,11 +163,11 @@ impl Explainer {
             states: &explained.states,
             harm: self.harm(explained)?,
         };
-        let nowhere = Wrong::new();
-        let everywhere = Wrong::from_iter(0..trial.afterwards());
+        let nowhere = WrongPlaces::new();
+        let everywhere = WrongPlaces::from_iter(0..trial.afterwards());
         let correct = trial.take_again(trace.steps.len(), &nowhere);
         let mut counterparts = Vec::new();
-        // After each step of the mutant, how many the correct protocol has taken.
+        // How many steps the correct protocol has taken after each step of the mutant.
         let mut counts = vec![0];
         for taken in trial.take_again(trace.steps.len(), &everywhere) {
             let before = counts[counterparts.len()];
@@ -185,7 +191,8 @@ impl Explainer {
                 "After the same faults, the fair run nearest to these steps ends in no such cycle.".to_owned()
             }
         };
-        // The steps of a cycle leave out what the correct protocol sends, so they end where it still looks stuck.
+        // The steps of a cycle never deliver what only the correct protocol sends, so they end where it still
+        // looks stuck. Continue the run up to its goal.
         if let (Harm::Misses(property, _), Some(run)) = (trial.harm, claim.run)
             && let Some((kept, further)) = to_the_goal(&trial, property, run, &correct)
             && let Some(whole) = possible(&trial, [&path.steps[..kept], &further].concat())

@@ -1,4 +1,5 @@
-//! The path that a mutant lacks, if a missing witness catches it, and where the mutant leaves that path.
+//! Explains a mutant that a missing witness catches: the correct path to that witness, and where the mutant
+//! leaves that path.
 
 use super::mistakes::{Harm, Trial};
 use super::{Explainer, Mistake};
@@ -11,7 +12,7 @@ use katakv_model_trace::Trace;
 use std::collections::BTreeMap;
 use std::sync::{LazyLock, OnceLock};
 
-/// What a mutant lacks.
+/// The path to a witness that a mutant never reaches.
 pub(crate) struct Lacked {
     pub(crate) mutant: &'static Mutant,
     /// The correct protocol's shortest path to the witness.
@@ -22,7 +23,8 @@ pub(crate) struct Lacked {
 }
 
 impl Lacked {
-    /// `None` if the mutant has a counterexample. Each page of the mutant asks, so the search's result is kept.
+    /// Finds the path that `mutant` lacks. Returns `None` if the mutant has a counterexample. The result is
+    /// cached, because each page of the mutant needs it.
     pub(crate) fn of(mutant: &'static Mutant) -> Option<&'static Lacked> {
         static FOUND: LazyLock<BTreeMap<&str, OnceLock<Option<Lacked>>>> =
             LazyLock::new(|| mutants::ALL.iter().map(|it| (it.name, OnceLock::new())).collect());
@@ -37,7 +39,8 @@ impl Lacked {
         let cluster = Cluster::new(scopes::find(mutant.scope)?, &Correct);
         let steps = shortest::paths_to_witnesses(&cluster, shortest::UNIQUE_MAX, &[witness]).pop()??;
         let correct = Trace::new(mutant.scope, None, steps);
-        let (steps, states) = (&correct.steps, correct.replay(&cluster).ok()?);
+        let steps = &correct.steps;
+        let states = correct.replay(&cluster).ok()?;
         let explainer = Explainer::of(&Trace::new(mutant.scope, Some(mutant.name), Vec::new())).ok()?;
         let trial = Trial {
             mutant: &explainer.runs,
@@ -54,7 +57,7 @@ impl Lacked {
         };
         let departure = Trace::new(mutant.scope, Some(mutant.name), steps[..number].to_vec());
         departure.replay(&trial.mutant.faulty).ok()?;
-        let mut mistake = trial.tell(number, false);
+        let mut mistake = trial.describe_mistake(number, false);
         mistake.consequence = format!("With the mistake, “{}” never happens.", witness.name);
         Some(Lacked {
             mutant,

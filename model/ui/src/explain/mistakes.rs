@@ -1,4 +1,4 @@
-//! Which of a mutant's departures from the correct protocol a violation needs.
+//! Finds which of a mutant's departures from the correct protocol a violation needs.
 //!
 //! The first departure is often harmless. So the correct rule is put back at one departure after the other,
 //! and the path is taken again. Where the violation still happens, the correct rule stays. What is left is
@@ -22,13 +22,14 @@ use std::collections::{BTreeSet, HashSet};
 /// Each departure costs a replay, so a longer trace is not explained.
 const STEPS_MAX: usize = 500;
 
-/// A fair run that has neither reached its goal nor closed a cycle after so many steps counts as no violation.
+/// A fair run that has neither reached its goal nor closed a cycle after this many steps counts as no
+/// violation.
 pub(super) const FAIR_STEPS_MAX: usize = 1_000;
 
 /// The places at which the mutant's rules apply. Elsewhere the correct ones do.
-pub(super) type Wrong = BTreeSet<usize>;
+pub(super) type WrongPlaces = BTreeSet<usize>;
 
-/// What has to happen again.
+/// The failure that a replay has to reproduce.
 #[derive(Clone, Copy)]
 pub(super) enum Harm<'a> {
     Violates(&'static Property),
@@ -38,9 +39,9 @@ pub(super) enum Harm<'a> {
     Misses(&'a Liveness, FairRun),
 }
 
-/// A step of a path that was taken again.
+/// A step of a replayed path.
 pub(super) struct Taken {
-    /// `None` for a sync that was added.
+    /// The number of the original step that this one replays. `None` for a sync that was added.
     pub(super) place: Option<usize>,
     pub(super) before: State,
     pub(super) action: Action,
@@ -57,8 +58,8 @@ pub(super) struct Trial<'a> {
 }
 
 impl Explainer {
-    /// Fills in the mistakes.
-    pub(super) fn blame(&self, explained: &mut Explained) {
+    /// Finds the mistakes that the violation needs, and stores them in `explained`.
+    pub(super) fn find_mistakes(&self, explained: &mut Explained) {
         let Some(harm) = self.harm(explained) else {
             return;
         };
@@ -92,8 +93,8 @@ impl Explainer {
                 )
             }));
         }
-        let tell = |place: &usize| trial.tell(*place, needed.first() != Some(place));
-        explained.mistakes = needed.iter().map(tell).collect();
+        let describe = |place: &usize| trial.describe_mistake(*place, needed.first() != Some(place));
+        explained.mistakes = needed.iter().map(describe).collect();
         if needed.is_empty() {
             let remark = "This needs no mistake of the mutant: the correct protocol can do the same.";
             explained.remarks.push(remark.to_owned());
@@ -144,7 +145,7 @@ fn delivery(envelope: &Envelope) -> Action {
     Action::Deliver { from, to, msg }
 }
 
-/// The step, if it is possible.
+/// Performs `action`, if it is enabled in `state`.
 pub(super) fn attempt(cluster: &Cluster, state: &State, action: &Action) -> Option<Transition> {
     enabled(cluster, state)
         .contains(action)
@@ -157,7 +158,7 @@ pub(super) fn enabled(cluster: &Cluster, state: &State) -> Vec<Action> {
     actions
 }
 
-/// Whether every replica, client and router has the same in both.
+/// Whether every replica, client and router has the same state in `one` and `other`.
 fn are_alike(one: &State, other: &State) -> bool {
     one.all().eq(other.all()) && one.clients().eq(other.clients()) && one.router() == other.router()
 }
@@ -169,8 +170,9 @@ fn subject_of(sentence: &str) -> (String, Option<EntryId>) {
 }
 
 impl Trial<'_> {
-    /// Drops the steps that were taken when the last state's violation existed already. They cannot be its cause.
-    /// A violation with another subject is another one, even if the property has not held in between.
+    /// Drops the steps that were taken after the last state's violation had appeared, because they cannot be
+    /// its cause. A violation with another subject counts as a different one, even if the property has not
+    /// held in between.
     fn end_at_violation(&mut self) {
         if let Harm::Violates(property) = self.harm {
             let violation = |state| (property.why)(&self.mutant.faulty, state).map(|why| subject_of(&why));
@@ -204,16 +206,16 @@ impl Trial<'_> {
         }
     }
 
-    fn departures(&self) -> Wrong {
+    fn departures(&self) -> WrongPlaces {
         let steps = (1..).zip(self.states.iter().zip(self.steps));
         let steps = steps.filter(|(_, (before, action))| self.departs(before, action));
-        let mut places = Wrong::from_iter(steps.map(|(place, _)| place));
+        let mut places = WrongPlaces::from_iter(steps.map(|(place, _)| place));
         places.extend((!are_alike(&self.states[0], &self.correct.faulty.initial())).then_some(0));
         places.insert(self.afterwards());
         places
     }
 
-    fn needed(&self) -> Wrong {
+    fn needed(&self) -> WrongPlaces {
         let mut wrong = self.departures();
         loop {
             let count = wrong.len();
@@ -229,7 +231,7 @@ impl Trial<'_> {
         }
     }
 
-    fn cluster(&self, place: usize, wrong: &Wrong) -> &Cluster {
+    fn cluster(&self, place: usize, wrong: &WrongPlaces) -> &Cluster {
         let runs = if wrong.contains(&place) {
             self.mutant
         } else {
@@ -238,19 +240,28 @@ impl Trial<'_> {
         &runs.faulty
     }
 
-    /// Takes the first so many `steps` again, as nearly as it can. Every step that it takes is a possible one.
-    pub(super) fn take_again(&self, steps: usize, wrong: &Wrong) -> Vec<Taken> {
-        let (first, mut path) = (self.cluster(0, wrong).initial(), Vec::<Taken>::new());
+    /// Replays the first `steps` of the path as closely as possible, with the mutant's rules at the places in
+    /// `wrong`. Takes only steps that are enabled.
+    pub(super) fn take_again(&self, steps: usize, wrong: &WrongPlaces) -> Vec<Taken> {
+        let first = self.cluster(0, wrong).initial();
+        let mut path = Vec::<Taken>::new();
         for (place, wanted) in (1..).zip(&self.steps[..steps]) {
             let state = path.last().map_or(&first, |taken| &taken.transition.state);
-            path.extend(self.repaired(state, place, wanted, wrong).unwrap_or_default());
+            path.extend(self.replay_step(state, place, wanted, wrong).unwrap_or_default());
         }
         path
     }
 
-    /// The step `wanted`, after the syncs that it now has to wait for. Without those, a step of its kind: messages may have other
-    /// numbers in them, and a crash may meet other records.
-    fn repaired(&self, state: &State, place: usize, wanted: &Action, wrong: &Wrong) -> Option<Vec<Taken>> {
+    /// Takes the step `wanted`, after any syncs that it now has to wait for. If that exact step is not
+    /// enabled, takes one of its kind: a message may have other numbers in it, and a crash may meet other
+    /// records.
+    fn replay_step(
+        &self,
+        state: &State,
+        place: usize,
+        wanted: &Action,
+        wrong: &WrongPlaces,
+    ) -> Option<Vec<Taken>> {
         let cluster = self.cluster(place, wrong);
         let (_, source, _) = outline(wanted);
         let is_like = |action: &Action| match (action, wanted) {
@@ -304,7 +315,7 @@ impl Trial<'_> {
         (1..=copies(&self.states[place - 1])).contains(&copies(state))
     }
 
-    pub(super) fn does_harm(&self, wrong: &Wrong) -> bool {
+    pub(super) fn does_harm(&self, wrong: &WrongPlaces) -> bool {
         let steps = match self.harm {
             Harm::Misses(_, run) => run.faulty_steps,
             _ => self.steps.len(),
@@ -327,9 +338,16 @@ impl Trial<'_> {
         }
     }
 
-    /// Whether a fair run from the end of `faulty` closes a cycle without its goal. It takes the steps of the trace where it can.
-    /// Those repeat, so a mistake in one of them is made in every step of its kind.
-    fn misses(&self, property: &Liveness, run: FairRun, faulty: Vec<Point>, wrong: &Wrong) -> Option<bool> {
+    /// Whether a fair run from the end of `faulty` closes a cycle without reaching its goal. The run takes
+    /// the steps of the trace where it can. Those steps repeat, so a mistake in one of them is made in every
+    /// step of its kind.
+    fn misses(
+        &self,
+        property: &Liveness,
+        run: FairRun,
+        faulty: Vec<Point>,
+        wrong: &WrongPlaces,
+    ) -> Option<bool> {
         let mut followed = Followed::new(property, self.cluster(self.afterwards(), wrong));
         faulty
             .into_iter()
@@ -342,7 +360,8 @@ impl Trial<'_> {
             .iter()
             .chain(cycle.iter().cycle())
             .peekable();
-        let (mut point, mut seen) = (self.correct.end_faults(followed.end(), run.away), HashSet::new());
+        let mut point = self.correct.end_faults(followed.end(), run.away);
+        let mut seen = HashSet::new();
         for _ in 0..FAIR_STEPS_MAX {
             let is_new = seen.insert(point.identity());
             followed.push(point).ok()?;
@@ -360,7 +379,7 @@ impl Trial<'_> {
                 runs.steps(followed.end()).into_iter().min_by_key(nearness)
             };
             let is_wrong = |it: &Point| it.step().is_some_and(|step| kinds.contains(&outline(step)));
-            // A mutant may also keep a timer from firing. That is a mistake in no step.
+            // A mutant may also keep a timer from firing. That mistake is not in any step.
             let timers = if wrong.contains(&self.afterwards()) {
                 self.mutant
             } else {

@@ -1,6 +1,6 @@
-//! Whether a trace shows what it claims, and why.
+//! Checks whether a trace shows what it claims, and explains why.
 //!
-//! Nothing that a trace says is believed. Its claim is evaluated again, and its cycle is followed as a fair run.
+//! Nothing in a trace is trusted. Its claim is evaluated again, and its cycle is replayed as a fair run.
 //!
 //! | file | what it holds |
 //! |---|---|
@@ -44,9 +44,9 @@ pub struct Explainer {
     is_guessed: bool,
     shown: Vec<Shown>,
     mutant: Option<&'static Mutant>,
-    /// Under the rules of the trace.
+    /// The model under the rules of the trace.
     runs: Runs,
-    /// Under the correct rules.
+    /// The model under the correct rules.
     correct: Runs,
 }
 
@@ -63,7 +63,7 @@ enum Test {
     Eventually(Liveness),
 }
 
-/// A path, and what there is to say about it.
+/// A path, with its states and the explanation of its violation.
 pub struct Explained {
     /// The path. Its claim has a cycle only if that is a fair one, on which the goal is never reached.
     pub claimed: Claimed,
@@ -85,7 +85,8 @@ pub struct Explained {
 /// happen.
 #[derive(Clone, Debug)]
 pub struct Mistake {
-    /// Its number. A mistake in an answer, or in what would come next, has that of the step before it.
+    /// The step's number. A mistake in an answer, or in what would come next, has the number of the step
+    /// before it.
     pub step: usize,
     /// Whether the mistake is in that step itself.
     pub is_in_step: bool,
@@ -107,7 +108,8 @@ impl Mistake {
 }
 
 impl Explainer {
-    /// Reads the expressions of the claim. The error says what is wrong with one, or that the trace names no scope.
+    /// Creates an explainer, and compiles the expressions of the claim. The error says what is wrong with an
+    /// expression, or that the trace names no scope.
     pub fn new(claimed: Claimed, language: &dyn Language) -> Result<Explainer, String> {
         let mut cluster = claimed.trace.cluster().map_err(|error| error.to_string())?;
         let test = match &claimed.claim.question {
@@ -134,7 +136,7 @@ impl Explainer {
         Ok(Explainer::with(claimed, &cluster, test, shown))
     }
 
-    /// For a trace without a claim.
+    /// Creates an explainer for a trace without a claim.
     pub fn of(trace: &Trace) -> Result<Explainer, ReplayError> {
         let cluster = trace.cluster()?;
         Ok(Explainer::with(
@@ -145,7 +147,7 @@ impl Explainer {
         ))
     }
 
-    /// For a trace and a property that a user has given beside it.
+    /// Creates an explainer that checks `trace` against a user's `property`.
     pub fn against(trace: &Trace, property: &Arc<dyn Condition>) -> Result<Explainer, ReplayError> {
         let claimed = Claimed::new(trace.clone(), Question::Always(property.text().to_owned()));
         let test = Test::Always(Arc::clone(property));
@@ -165,7 +167,7 @@ impl Explainer {
             Test::Eventually(property) => property.conditions(),
             _ => Vec::new(),
         };
-        // Replicas keep their names here, whatever an expression says about them.
+        // Switch symmetry off, so that replicas keep their names whatever an expression says about them.
         let runs = |rules| {
             let named = cluster.alike(cluster.scope.without_symmetry(), rules);
             Runs::new(
@@ -200,7 +202,7 @@ impl Explainer {
         let Claimed { trace, claim } = &self.claimed;
         let path = Trace::new(&trace.scope, trace.mutant.as_deref(), steps.to_vec());
         let states = path.replay(self.cluster())?;
-        // A path that leaves the trace before its faults end is still in its first part.
+        // A path that leaves the trace before its faults end has not begun the fair part of the run.
         let run = claim
             .run
             .filter(|run| steps.starts_with(&trace.steps[..run.faulty_steps]));
@@ -218,12 +220,12 @@ impl Explainer {
             (explained.claimed.claim.question, explained.claimed.claim.run) = (None, None);
             (explained.remarks, explained.fair_next) = (Vec::new(), None);
         }
-        self.blame(&mut explained);
+        self.find_mistakes(&mut explained);
         explained.values = self.values(&explained);
         Ok(explained)
     }
 
-    /// What an expression sees after so many steps.
+    /// What an expression sees after the first `steps` of the path.
     fn moment<'a>(&'a self, explained: &'a Explained, steps: usize) -> Moment<'a> {
         let arrival = explained.states[..steps]
             .last()
@@ -283,7 +285,7 @@ impl Explained {
         self.failures.last()?.as_deref()
     }
 
-    /// The node that is away for good after so many steps.
+    /// The node that is down for good after the first `steps` of the path, if there is one.
     pub fn away_after(&self, steps: usize) -> Option<NodeId> {
         self.claimed
             .claim
@@ -292,7 +294,7 @@ impl Explained {
             .away
     }
 
-    /// The trace as it is printed. Every command reads it again.
+    /// Prints the trace with its explanations, in a form that every command can read back.
     pub fn text(&self) -> String {
         let mut remarks = Vec::from_iter(self.failure());
         remarks.extend(self.remarks.iter().map(String::as_str));

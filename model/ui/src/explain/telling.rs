@@ -1,10 +1,10 @@
-//! A mistake in three parts: the wrong decision, the correct one, and the consequence.
+//! Describes a mistake in three parts: the wrong decision, the correct one, and the consequence.
 //!
-//! Both decisions are made in the same state. The consequence is read off the mutant's own path. A later step is
-//! no consequence if it ends alike under the correct rules.
+//! Both decisions are made in the same state. The consequence is taken from the mutant's own path. A later
+//! step is not a consequence if it has the same outcome under the correct rules.
 
 use super::contrast::{self, pair};
-use super::mistakes::{Harm, Trial, Wrong, enabled};
+use super::mistakes::{Harm, Trial, WrongPlaces, enabled};
 use super::{Mistake, answers, without_method};
 use katakv_core::{Effect, Entry, EntryId, Input, Log};
 use katakv_model_actors::words::{records::without_ids, subject};
@@ -15,25 +15,28 @@ use katakv_model_search::own::Moment;
 use katakv_model_trace::difference::Phrases;
 use katakv_model_trace::{Description, short_text};
 
-/// A mistake that comes after the path is looked for in so many steps of a fair run.
+/// How many steps of a fair run are searched for a mistake that comes after the path.
 const LATER_STEPS_MAX: usize = 200;
 
 const IN_AN_ANSWER: &str = "is in an answer";
 
-/// The wrong decision and the correct one; and the effect in the same step, unless they already state it.
-type Told = ([String; 2], Option<String>);
+/// Sentences on the wrong decision and on the correct one, and a sentence on the effect in the same step
+/// unless they already state it.
+type DecisionText = ([String; 2], Option<String>);
 
 /// A state after a step, and the effects of that step.
 type After<'a> = (&'a State, &'a [Effect]);
 
-/// A delivery without effect has no transition.
+/// The state and the effects after a step. A delivery without effect has no transition, and leaves the state
+/// as it was.
 fn after<'a>(before: &'a State, transition: Option<&'a Transition>) -> After<'a> {
     transition.map_or((before, &[]), |it| (&it.state, &it.effects))
 }
 
 impl Trial<'_> {
-    /// The mistake at `place`. It `is_repeated` if the violation also needs it in an earlier place.
-    pub(super) fn tell(&self, place: usize, is_repeated: bool) -> Mistake {
+    /// Describes the mistake at `place`. `is_repeated` says that the violation also needs the mistake at an
+    /// earlier place.
+    pub(super) fn describe_mistake(&self, place: usize, is_repeated: bool) -> Mistake {
         let found = match place {
             0 => self.before_the_start(),
             _ if place == self.afterwards() => self.in_an_answer().or_else(|| self.later(is_repeated)),
@@ -46,7 +49,7 @@ impl Trial<'_> {
             let decisions = pair("the cluster", "fails in the state that they lead to", "does not");
             ("is in none of these steps".to_owned(), (decisions, None))
         });
-        let consequence = match (effect, self.sequel(place)) {
+        let consequence = match (effect, self.later_outcome(place)) {
             (Some(effect), Some(sequel)) => format!("{effect} Then, {sequel}"),
             (Some(effect), None) => effect,
             (None, Some(sequel)) => format!("With the mistake, {sequel}"),
@@ -54,11 +57,12 @@ impl Trial<'_> {
         };
         let is_in_step = (1..=self.steps.len()).contains(&place);
         let effects = is_in_step.then(|| {
-            let (before, action) = (&self.states[place - 1], &self.steps[place - 1]);
+            let before = &self.states[place - 1];
+            let action = &self.steps[place - 1];
             self.truncation(before, action)
                 .or_else(|| self.effect(before, action).1)
         });
-        // A failed check is no output, and the decision before it says more.
+        // A failed check is not an output, and the decision before it says more.
         let effects = effects
             .flatten()
             .filter(|[wrong, _]| !wrong.contains("fails a check"));
@@ -83,7 +87,7 @@ impl Trial<'_> {
 
     /// The outcome of a later step: the next crash of the mistaken replica, which shows what its disk lacks,
     /// or else the last step of a replica up to the violation.
-    fn sequel(&self, place: usize) -> Option<String> {
+    fn later_outcome(&self, place: usize) -> Option<String> {
         if let Harm::Stuck | Harm::Misses(..) = self.harm {
             return None;
         }
@@ -105,7 +109,7 @@ impl Trial<'_> {
     /// The outcome of the step at `place` if the whole path is taken under the correct rules.
     fn correct_outcome(&self, place: usize) -> Option<String> {
         let taken = self
-            .take_again(place, &Wrong::new())
+            .take_again(place, &WrongPlaces::new())
             .pop()
             .filter(|it| it.place == Some(place))?;
         Description::of(&self.correct.faulty, &taken.before, &taken.action).outcome()
@@ -122,9 +126,11 @@ impl Trial<'_> {
         }
     }
 
-    /// How the two protocols differ in a step. If no rule of the core decides it, their effects are compared.
-    fn in_step(&self, before: &State, action: &Action) -> Told {
-        let (mutant, correct) = (&self.mutant.faulty, &self.correct.faulty);
+    /// Describes how the two protocols differ in a step. If no rule of the core decides the difference,
+    /// compares their effects.
+    fn in_step(&self, before: &State, action: &Action) -> DecisionText {
+        let mutant = &self.mutant.faulty;
+        let correct = &self.correct.faulty;
         let is_allowed = |cluster: &Cluster| enabled(cluster, before).contains(action);
         let (decision, (subject, effects)) = if is_allowed(mutant) && !is_allowed(correct) {
             let subject = subject(action);
@@ -156,7 +162,7 @@ impl Trial<'_> {
         }
     }
 
-    /// How a mutant changes the message of a step before its replica takes it, if it does.
+    /// Describes how a mutant changes the message of a step before the replica handles it, if it does.
     fn misread(&self, before: &State, action: &Action) -> Option<[String; 2]> {
         let Action::Deliver {
             from,
@@ -166,7 +172,8 @@ impl Trial<'_> {
         else {
             return None;
         };
-        let (from, sent) = (*from, message.clone());
+        let from = *from;
+        let sent = message.clone();
         let mut input = Input::Receive { from, message: sent };
         self.mutant
             .faulty
@@ -183,8 +190,8 @@ impl Trial<'_> {
         Some(pair(&to.to_string(), &wrong, &right))
     }
 
-    /// The first entry that a message removes from a log, although the correct protocol keeps it. The record of that
-    /// step names only the entries that stay.
+    /// Describes the first entry that a message removes from a log, although the correct protocol keeps it.
+    /// The step's record does not show this, because it names only the entries that stay.
     fn truncation(&self, before: &State, action: &Action) -> Option<[String; 2]> {
         let Action::Deliver { to, .. } = action else {
             return None;
@@ -203,9 +210,11 @@ impl Trial<'_> {
         Some(pair(&to.to_string(), &format!("truncates “{entry}”"), "keeps it"))
     }
 
-    /// Whom a step leaves otherwise than under the correct protocol, and how, if that can be said.
+    /// Compares the outcome of a step under both protocols. Returns who ends up differently, and a sentence
+    /// on each side if the difference can be put into words.
     fn effect(&self, before: &State, action: &Action) -> (String, Option<[String; 2]>) {
-        let (node, subject) = (action.node(), subject(action));
+        let node = action.node();
+        let subject = subject(action);
         let sides = [self.mutant, self.correct].map(|runs| runs.faulty.perform(before, action));
         let [wrong, right] = sides.each_ref().map(|side| after(before, side.as_ref()));
         let in_memory = |(state, effects): After<'_>| Phrases::default().effects(effects).state(state, node);
@@ -240,14 +249,14 @@ impl Trial<'_> {
         }
     }
 
-    fn before_the_start(&self) -> Option<(String, Told)> {
-        // The mutant's own way may end before the step that it gets wrong.
+    fn before_the_start(&self) -> Option<(String, DecisionText)> {
+        // Try both preludes, because the mutant's own may end before the step that it gets wrong.
         let mut ways = [self.mutant, self.correct].into_iter();
         ways.find_map(|runs| self.on_the_way(&runs.faulty))
     }
 
-    /// The first departure on the way of `cluster` to its first state.
-    fn on_the_way(&self, cluster: &Cluster) -> Option<(String, Told)> {
+    /// The first departure in the steps that lead `cluster` to its first state.
+    fn on_the_way(&self, cluster: &Cluster) -> Option<(String, DecisionText)> {
         let mut state = cluster.empty();
         for action in cluster.prelude() {
             if self.departs(&state, &action) {
@@ -261,7 +270,7 @@ impl Trial<'_> {
     }
 
     /// The first departure in a fair run from the end of the path.
-    fn later(&self, is_repeated: bool) -> Option<(String, Told)> {
+    fn later(&self, is_repeated: bool) -> Option<(String, DecisionText)> {
         let end = Point::faulty(self.states[self.steps.len()].clone(), None);
         let away = match self.harm {
             Harm::Misses(_, run) => run.away,
@@ -285,8 +294,9 @@ impl Trial<'_> {
         None
     }
 
-    fn in_an_answer(&self) -> Option<(String, Told)> {
-        let (steps, mutant) = (self.steps.len(), &self.mutant.faulty);
+    fn in_an_answer(&self) -> Option<(String, DecisionText)> {
+        let steps = self.steps.len();
+        let mutant = &self.mutant.faulty;
         let state = &self.states[steps];
         let violation = match self.harm {
             Harm::Violates(property) => (property.why)(mutant, state),
@@ -296,7 +306,7 @@ impl Trial<'_> {
             }),
             _ => None,
         };
-        let told = answers::wrong_one(
+        let told = answers::wrong_answer(
             mutant,
             &self.correct.faulty,
             state,

@@ -1,7 +1,8 @@
-//! What an address means, such as `#/steps/0/2/1?scope=votes&mutant=vote-not-persisted`.
+//! Converts between traces and the Explorer's addresses, such as
+//! `#/steps/0/2/1?scope=votes&mutant=vote-not-persisted`.
 //!
-//! The *path* is Stateright's: 0 for the first state, and then the place of each step among the possible
-//! ones. The *setting* after `?` says of which model, and what is asked of it.
+//! The *path* is Stateright's: 0 for the first state, and then the index of each step among the possible
+//! ones. The *setting* after `?` names the model, and the question that is asked of it.
 
 use super::ExploreError;
 use super::divergence::Divergence;
@@ -20,7 +21,8 @@ use stateright::Model;
 /// The most expressions in a URL. Every request parses each of them again, and evaluates it at every step.
 const EXPRESSIONS_MAX: usize = 64;
 
-/// All of an address but its path. `scope` and `mutant` stand there as text, and the other fields as JSON.
+/// The part of an address after its path. The address has `scope` and `mutant` as text, and the other fields
+/// as JSON.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Setting {
@@ -28,7 +30,7 @@ pub struct Setting {
     pub(super) scope: String,
     #[serde(skip_serializing)]
     pub(super) mutant: Option<String>,
-    /// The place in [`Cluster::RELEASES`].
+    /// The index in [`Cluster::RELEASES`].
     release: usize,
     always: Vec<String>,
     only: Vec<String>,
@@ -46,7 +48,7 @@ pub struct Setting {
     pub divergence: Option<Divergence>,
 }
 
-/// `text` as a part of an address.
+/// Percent-encodes `text` for an address.
 pub(super) fn percent_encoded(text: &str) -> String {
     const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_');
     utf8_percent_encode(text, ESCAPED).to_string()
@@ -62,7 +64,7 @@ pub(super) fn link_by_name(name: &str, text: &str) -> String {
 }
 
 impl Setting {
-    /// What a trace does not say: a user's own conditions.
+    /// Creates a setting with a user's own conditions, which a trace does not record.
     pub fn new(own: &Own) -> Setting {
         Setting {
             always: own.always.iter().map(|it| it.text().to_owned()).collect(),
@@ -109,7 +111,8 @@ impl Setting {
         Ok(world.setting.address(&path))
     }
 
-    /// The world and the path of a trace, in the newest release in which its steps are possible.
+    /// Converts a trace into a [`World`] and a path, under the newest release in which its steps are
+    /// possible.
     pub(super) fn open<'a>(
         &self,
         Claimed { trace, claim }: &Claimed,
@@ -141,7 +144,7 @@ impl Setting {
     }
 }
 
-/// A setting whose names and expressions have been read.
+/// A setting whose names are resolved and whose expressions are compiled.
 pub(super) struct World<'a> {
     pub(super) setting: Setting,
     pub(super) language: &'a dyn Language,
@@ -190,7 +193,7 @@ impl World<'_> {
         })
     }
 
-    /// The cluster that `own` watches.
+    /// Builds the cluster that checks the conditions in `own`.
     pub(super) fn cluster(&self, own: &Own) -> Result<Cluster, String> {
         own.watch(self.plain.fresh(), None)
     }
@@ -232,7 +235,8 @@ impl World<'_> {
             .collect())
     }
 
-    /// What Stateright's `/.states` answers, without a picture for each step that is not taken.
+    /// The same answer as that of Stateright's `/.states`, but without a picture for each step that is not
+    /// taken.
     pub(super) fn next(&self, path: &[usize]) -> Result<Value, String> {
         if path.is_empty() {
             return Ok(json!([{"actionIndex": 0, "properties": [], "state": self.walk(&[0])?.state}]));
@@ -273,7 +277,7 @@ fn possible(cluster: &Cluster, state: &State) -> Vec<Action> {
     actions
 }
 
-/// The error is the number of a step that is not possible.
+/// Takes the steps that `choices` select. The error is the number of a step that is not possible.
 fn walk(cluster: &Cluster, choices: &[usize]) -> Result<Walk, usize> {
     let mut state = cluster.outset();
     let mut steps = Vec::new();

@@ -10,7 +10,7 @@ use super::listed;
 use super::story::{self, Story};
 use super::view::{Parts, View, paragraphs};
 use crate::diagram::figure;
-use crate::diagram::{self, Sight, Stage, escape};
+use crate::diagram::{self, Stage, Viewport, escape};
 use crate::explain::{Explained, Explainer, Lacked, Mistake, without_method};
 use katakv_model_actors::{Action, Cluster, properties};
 use katakv_model_mutants as mutants;
@@ -27,19 +27,20 @@ const MARKS: &str = " Red: what the broken promise is about.";
 const SIDE_BY_SIDE_MIN: i32 = 880;
 const TIMELINE_WIDTH: i32 = 390;
 
-/// What a person who explores a cluster should know about it.
+/// The header of the Explorer's page for a path, with all that is needed to render each of its states.
 pub(super) struct Banner {
     /// The mutant, or the scope.
     pub(super) title: String,
     /// What is wrong with the mutant, or what the scope is for.
     about: String,
-    /// What else there is to say about them.
+    /// Further details about the mutant or the scope.
     background: String,
-    /// One for the claim of the trace, and then one for each further property of the user.
+    /// One explainer for the claim of the trace, and then one for each further property of the user.
     pub(super) explainers: Vec<Explainer>,
     /// The whole path.
     pub(super) opened: Explained,
-    /// What the mutant lacks, if no property catches it and nothing else is asked, and the address of the correct path.
+    /// The path that the mutant lacks, and the address of the correct path. Set only if no property catches
+    /// the mutant, and nothing else is asked.
     lacked: Option<(&'static Lacked, String)>,
     own: Own,
     /// Whether real code has differed from the model on this path.
@@ -47,7 +48,7 @@ pub(super) struct Banner {
 }
 
 /// Renders each mistake as a paragraph with a line for each part, without the name of its `Rules` method.
-pub(super) fn told(mistakes: &[Mistake]) -> String {
+pub(super) fn mistakes_markup(mistakes: &[Mistake]) -> String {
     String::from_iter(mistakes.iter().map(|mistake| {
         let correct = &without_method(&mistake.correct);
         let lines = [&mistake.wrong, correct, &mistake.consequence].map(|part| escape(part));
@@ -55,7 +56,7 @@ pub(super) fn told(mistakes: &[Mistake]) -> String {
     }))
 }
 
-/// Whether the path violates liveness or recoverability, which are no safety properties.
+/// Whether the path violates liveness or recoverability, which are not safety properties.
 fn fails_to_progress(explained: &Explained) -> bool {
     match &explained.claimed.claim.question {
         _ if explained.failure().is_none() => false,
@@ -138,7 +139,8 @@ impl Banner {
         self.explainers[0].cluster()
     }
 
-    /// Explains `steps` for each explainer. The first that is violated comes first, and is drawn and saved.
+    /// Explains `steps` with each explainer. The first explanation with a violation moves to the front, and
+    /// is the one that is drawn and saved.
     fn along(&self, steps: &[Action]) -> Option<Vec<Explained>> {
         let all = self
             .explainers
@@ -172,10 +174,11 @@ impl Banner {
         )
     }
 
-    /// The markup for the state to which `actions` lead. Of the `next` steps, `None` is one that the model
-    /// ignores.
+    /// Renders the state to which `actions` lead. In `next`, `None` stands for a step that the model ignores.
     pub(super) fn page(&self, actions: &[Action], next: &[Option<Action>], width: i32) -> Option<String> {
-        let (cluster, now, opened) = (self.cluster(), actions.len(), &self.opened.claimed.trace.steps);
+        let cluster = self.cluster();
+        let now = actions.len();
+        let opened = &self.opened.claimed.trace.steps;
         let so_far = self.along(actions)?;
         let (shown, others) = so_far.split_first()?;
         let goes_on = opened.len() > now && opened.starts_with(actions);
@@ -261,7 +264,7 @@ impl Banner {
                 .map(|next| next.iter().map(listed).collect()),
         };
         if !path.mistakes.is_empty() {
-            let mistakes = told(&path.mistakes);
+            let mistakes = mistakes_markup(&path.mistakes);
             parts.below += &format!(
                 "<details class=\"decision\"><summary>The wrong decision</summary>{mistakes}</details>"
             );
@@ -282,7 +285,7 @@ impl Banner {
             replay: "katakv-conformance replay --traces path.trace",
             next: &next,
         };
-        let sight = Sight {
+        let viewport = Viewport {
             now,
             next: &next,
             width: if width < SIDE_BY_SIDE_MIN {
@@ -291,7 +294,7 @@ impl Banner {
                 TIMELINE_WIDTH
             },
         };
-        Some(view.markup(&stage.steps, &parts, &sight))
+        Some(view.markup(&stage.steps, &parts, &viewport))
     }
 
     /// Data for the list in `page/search.js`: the properties to name, and those that the shown state violates.
@@ -317,8 +320,8 @@ impl Banner {
         )
     }
 
-    /// What is violated in the last state and what else is known there, as markup; and the violations as sentences.
-    /// The markup leaves out what the `story` tells.
+    /// Renders the violations and remarks of the last state, except for what the `story` already says. Also
+    /// returns all violations as sentences.
     pub(super) fn verdict(
         &self,
         cluster: &Cluster,
@@ -327,8 +330,11 @@ impl Banner {
         story: Option<&Story>,
     ) -> (String, Vec<String>) {
         let steps = &explained.claimed.trace.steps;
-        let (last, mut markup, mut violations) = (&explained.states[steps.len()], String::new(), Vec::new());
-        // A mistake is explained for one property. The others that it violates fold away.
+        let last = &explained.states[steps.len()];
+        let mut markup = String::new();
+        let mut violations = Vec::new();
+        // A mistake is explained for only one property. The other violated properties go into a collapsed
+        // section.
         let foremost = self.explainers[0]
             .violated(explained)
             .filter(|_| !explained.mistakes.is_empty());
@@ -365,7 +371,8 @@ impl Banner {
                 explained.states[..steps.len()].last().zip(steps.last()),
             )
             .err();
-        // What is remarked on another violation would read as if it were about the one that is drawn.
+        // Leave out the remarks on another violation. They would read as if they were about the one that is
+        // drawn.
         let holding = others.iter().filter(|each| each.failure().is_none());
         let remarks = [explained]
             .into_iter()

@@ -4,7 +4,7 @@ use crate::diagram::escape;
 use katakv_model_process::text_file;
 use serde::{Deserialize, Serialize};
 
-/// Begins the comment with the difference, in a trace that is saved as text.
+/// The prefix of the comment that describes the difference, in a trace that is saved as text.
 const COMMENT: &str = "# here they diverge: ";
 
 /// The difference becomes part of the address, so only its beginning is kept.
@@ -26,7 +26,7 @@ struct SavedJson {
 }
 
 impl Divergence {
-    /// The difference that the text of a file has for its trace `number`, counted from 0.
+    /// Reads the difference that is saved with trace `number`, counted from 0, from the `text` of a file.
     pub fn in_file(text: &str, number: usize) -> Option<Divergence> {
         let whole = if text_file::is_json(text) {
             let mut traces = serde_json::Deserializer::from_str(text).into_iter::<SavedJson>();
@@ -49,7 +49,8 @@ impl Divergence {
         !self.path.is_empty() && path.starts_with(&self.path)
     }
 
-    /// The panel above step `now` of `path`. A path that does not take the differing step has none.
+    /// Renders the panel above step `now` of `path`. Returns `None` if the path does not take the differing
+    /// step.
     pub(super) fn markup(&self, path: &[usize], now: usize) -> Option<String> {
         let step = self.is_on(path).then(|| self.path.len() - 1)?;
         let mut lines = self.text.lines();

@@ -1,7 +1,7 @@
 //! The page behind "Take the correct rule": a mutant's path beside that of the correct protocol.
 
 use super::address::Setting;
-use super::banner::{Banner, told};
+use super::banner::{Banner, mistakes_markup};
 use super::view::paragraphs;
 use crate::diagram::figure::{Detail, Fault, Figure};
 use crate::diagram::{self, TraceSteps, escape};
@@ -19,7 +19,8 @@ fn last_nodes(cluster: &Cluster, explained: &Explained, violations: &[String]) -
 }
 
 impl Banner {
-    /// The markup of both futures: of the whole path, or else of its first steps up to `now`.
+    /// Renders the mutant's run beside the correct one. Uses the whole path, or its first `now` steps if the
+    /// whole path shows no mistake.
     pub(super) fn futures(&self, now: usize, language: &dyn Language) -> Result<String, String> {
         let whole = &self.opened.claimed.trace.steps;
         let with_mistake = |steps: &[Action]| {
@@ -59,7 +60,7 @@ impl Banner {
             include_str!("futures.html"),
             title = escape(&self.title),
             difference = difference,
-            mistakes = told(&wrong.mistakes),
+            mistakes = mistakes_markup(&wrong.mistakes),
             address = escape(&Setting::default().address_of(&future.claimed, language)?),
             wrong_ending = wrong_ending,
             correct_ending = paragraphs("holds", future.ending.as_deref()) + &correct_ending,

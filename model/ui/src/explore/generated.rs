@@ -11,7 +11,7 @@ use std::sync::LazyLock;
 
 /// A test that `katakv-conformance replay --generated` runs.
 pub struct Test {
-    /// Such as `failover::mutant::vote_not_persisted`.
+    /// The test's name, such as `failover::mutant::vote_not_persisted`.
     pub name: &'static str,
     engine: &'static str,
     scope: &'static str,
@@ -71,7 +71,7 @@ impl Kind {
     }
 }
 
-/// `name` as it stands in the name of a test.
+/// Converts `name` to the form that it has in the name of a test.
 fn identifier(name: &str) -> String {
     name.trim().replace('-', "_")
 }
@@ -144,9 +144,10 @@ impl Test {
         witnesses::all().find(|it| letters(it.name) == letters(self.part(1)))
     }
 
-    /// What the test does, and when it fails. `bug` is the mutant that it is against.
+    /// Describes what the test does, and when it fails. `bug` is the mutant that the test must catch.
     pub(super) fn purpose(&self, bug: Option<&Mutant>) -> String {
-        let (words, [_, about]) = (|index| self.part(index).replace('_', " "), self.kind().words());
+        let words = |index| self.part(index).replace('_', " ");
+        let [_, about] = self.kind().words();
         match (self.kind(), bug) {
             (_, Some(bug)) => format!("{about} The test fails if {}.", bug.description),
             (Kind::Branch, _) => format!("The last step takes the branch “{}” of the protocol.", words(2)),

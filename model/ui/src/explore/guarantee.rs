@@ -31,7 +31,7 @@ fn bugs(guarantee: &Guarantee) -> impl Iterator<Item = &'static Mutant> {
     mutants::ALL.iter().filter(|mutant| catches(guarantee, mutant))
 }
 
-/// What the start page shows of a guarantee.
+/// Renders the guarantee's tile on the start page.
 pub(super) fn tile(guarantee: &Guarantee) -> String {
     format!(
         "<a href=\"{}\"><h2>{}</h2><p>{}</p>\

@@ -56,7 +56,8 @@ pub(super) fn read(mut stream: &TcpStream) -> Result<Request, Refusal> {
                 .trim(),
         )
     };
-    let (host, origin) = (header("Host"), header("Origin"));
+    let host = header("Host");
+    let origin = header("Origin");
     if (Headers { host, origin }).are_foreign(|_| false) {
         return Err(FOREIGN);
     }

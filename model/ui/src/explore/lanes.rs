@@ -11,7 +11,7 @@ use std::ops::RangeInclusive;
 pub struct Lanes<'a> {
     /// The actors.
     pub names: &'a [&'a str],
-    /// What a reader must know to follow the table.
+    /// The text that explains the terms in the table.
     pub terms: &'a str,
     /// The state of each actor before the first step.
     pub start: &'a [String],
@@ -51,16 +51,16 @@ pub struct Mistaken<'a> {
 pub struct Broken<'a> {
     /// The property's name.
     pub property: &'a str,
-    /// What it promises, in a sentence.
+    /// What the property promises, in a sentence.
     pub promised: &'a str,
-    /// How the state violates it, as a clause.
+    /// How the state violates the property, as a clause.
     pub why: &'a str,
     /// What a client would notice, in a sentence.
     pub notice: &'a str,
 }
 
 impl View<'_> {
-    /// The markup for the state at the end of `lanes`.
+    /// Renders the state at the end of `lanes`.
     pub fn of_lanes(&self, lanes: &Lanes<'_>) -> String {
         let violated = json!({"violated": Vec::from_iter(lanes.broken.iter().map(|it| it.property))});
         let data = format!(
@@ -94,7 +94,8 @@ impl View<'_> {
 }
 
 impl Lanes<'_> {
-    /// The three sentences of a violation. Before that, what is wrong with the rules.
+    /// Renders the three sentences of a violation. If nothing is violated yet, renders only what is wrong
+    /// with the rules.
     fn story(&self) -> String {
         let row = self.rows.iter().find(|row| row.mistake.is_some());
         let place = String::from_iter(row.map(|row| format!(" ({})", link(*row.steps.start()))));

@@ -62,17 +62,17 @@ pub enum ExploreError {
     /// The port cannot be used.
     #[error("cannot listen on 127.0.0.1:{0}: {1}; choose another port with --port")]
     Port(u16, std::io::Error),
-    /// It may come from another version of the model.
+    /// The trace cannot be replayed. It may come from another version of the model.
     #[error("the trace is not possible in this version of the model")]
     Replay,
 }
 
-/// Answers the page.
+/// Answers the requests of the Explorer's page.
 #[derive(Clone, Copy)]
 pub struct Explorer {
-    /// Reads expressions.
+    /// The language that compiles the user's expressions.
     pub language: &'static (dyn Language + Sync),
-    /// The text of a file below `specs`. Without the file, its trace is searched for.
+    /// Reads a file below `specs`. If a trace's file is missing, the Explorer searches for the trace.
     pub saved: fn(&str) -> Option<String>,
 }
 
@@ -86,7 +86,7 @@ struct Request {
     path: Vec<usize>,
 }
 
-/// `now` is the number of the selected step.
+/// What the page asks for. `now` is the number of the selected step.
 #[derive(Deserialize)]
 #[serde(tag = "ask", rename_all = "snake_case")]
 enum Ask {
@@ -100,7 +100,7 @@ enum Ask {
     Next,
     /// A description of each step of the path.
     Taken,
-    /// The markup of a state, for so many pixels, or of the guarantee that the address names.
+    /// The markup of a state, `width` pixels wide, or of the guarantee that the address names.
     View { now: usize, width: u16 },
     /// The markup of the path beside that of the correct protocol.
     Futures { now: usize },
@@ -153,7 +153,7 @@ impl Explorer {
         let address = |claimed| Setting::default().address_of(&claimed, self.language);
         Ok(match ask {
             Ask::Start => json!(start::page()),
-            Ask::Open { name } => match start::whole_name(&name)? {
+            Ask::Open { name } => match start::full_name(&name)? {
                 test if test.contains("::") => json!(Test::named(test)?.address()),
                 name => json!(address(start::trace(name, self.saved)?)?),
             },

@@ -8,10 +8,10 @@ use katakv_model_trace::Question;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-/// The queue holds whole states, and WebAssembly has 4 GiB at most.
+/// The most unique states of a search. The queue holds whole states, and WebAssembly has 4 GiB at most.
 const UNIQUE_MAX: usize = 2_000_000;
 
-/// What to look for.
+/// The page's request for a search.
 #[derive(Deserialize)]
 pub(super) struct Wanted {
     /// An expression, or the name of a witness or property. Without a text, any violation is looked for.
@@ -83,7 +83,7 @@ impl Wanted {
         match find::tallied(&cluster, &goal, states_max, &mut goes_on) {
             Answer::Found(steps) => {
                 let more = steps.len() - cluster.prefix.len();
-                // For an expression about messages, the prefix may have got more deliveries.
+                // For an expression about messages, the search may have added deliveries to the prefix.
                 claimed.claim.run = claimed.claim.run.filter(|_| cluster.prefix == own.from);
                 claimed.trace.scope = cluster.scope.name.to_owned();
                 claimed.trace.steps = steps;

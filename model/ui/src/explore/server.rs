@@ -1,12 +1,12 @@
 //! The server of the Explorer.
 //!
-//! Stateright's server takes no further routes. So it listens on a port of its own, and this one passes on
-//! what is Stateright's: `/.states`, `/.status` and `/.runtocompletion`.
+//! Stateright's server takes no further routes. So it listens on a port of its own, and this server forwards
+//! the routes `/.states`, `/.status` and `/.runtocompletion` to it.
 
 use super::banner::Banner;
 use super::http::{self, Request};
 use super::{ExploreError, Explorer, Setting, listed};
-use crate::diagram::Sight;
+use crate::diagram::Viewport;
 use crate::trace_source;
 use katakv_model_actors::Scope;
 use katakv_model_search::explored::{Explored, Handle, Picture};
@@ -27,7 +27,7 @@ use std::{env, fs, thread};
 /// The default of [`Server::states_max`].
 pub const STATES_MAX: usize = 500_000;
 
-/// [`ADDITIONS`] stand before this part of Stateright's page.
+/// [`ADDITIONS`] are inserted before this part of Stateright's page.
 const STATERIGHTS_SCRIPT: &str = "<script src=\"app.js\">";
 
 const ADDITIONS: &str = concat!(
@@ -58,13 +58,13 @@ pub enum Page {
     Protocol(Explorer, Arc<Handle>),
 }
 
-/// Serves on the loopback interface until the process ends.
+/// The Explorer's server, which listens on the loopback interface until the process ends.
 pub struct Server<F> {
-    /// Port 0 is any free one.
+    /// The port to listen on. With 0, any free port is used.
     pub port: u16,
-    /// "Run to completion" ends after so many states.
+    /// "Run to completion" ends after this many states.
     pub states_max: usize,
-    /// Gets the address to open, once the server listens.
+    /// Is called with the address to open, once the server listens.
     pub ready: F,
 }
 
@@ -88,7 +88,7 @@ impl<F: FnOnce(&str)> Server<F> {
         };
         let names = listed::properties_of(&world.plain, world.walk(&path).map_err(impossible)?.end());
         let banner = Banner::new(&world, &path).map_err(impossible)?;
-        let picture: Picture = Box::new(move |steps, next| banner.page(steps, next, Sight::WIDTH));
+        let picture: Picture = Box::new(move |steps, next| banner.page(steps, next, Viewport::WIDTH));
         let cluster = world.cluster(&world.own).map_err(impossible)?;
         let model = Explored::new(cluster, &names, world.own, self.states_max, picture);
         let page = Page::Protocol(Explorer { language, saved }, model.handle());
@@ -107,7 +107,8 @@ impl<F: FnOnce(&str)> Server<F> {
         self.serve_before(behind, address, page)
     }
 
-    /// `behind` runs Stateright's server at the address that it gets.
+    /// Runs our server in front of Stateright's. `behind` starts Stateright's server at the address that it
+    /// gets.
     fn serve_before(
         self,
         behind: impl FnOnce(SocketAddr) + Send + 'static,
@@ -141,8 +142,10 @@ impl<F: FnOnce(&str)> Server<F> {
         ));
         let served = json!({"address": address, "statesMax": states_max, "answers": ours.is_some()});
         for stream in server.incoming().flatten() {
-            let (served, ours, files) = (served.to_string(), ours.clone(), Arc::clone(&files));
-            // A request fails if its page has gone, so there is nobody to tell.
+            let served = served.to_string();
+            let ours = ours.clone();
+            let files = Arc::clone(&files);
+            // Errors are ignored: a request fails if its page is gone, so there is nobody to tell.
             thread::spawn(move || match (http::read(&stream), ours) {
                 (Err(refusal), _) => http::refuse(&stream, refusal),
                 (Ok(request), _) if request.url == "/.served" => http::respond(&stream, "200 OK", &served),
@@ -170,15 +173,16 @@ impl<F: FnOnce(&str)> Server<F> {
     }
 }
 
-/// Where Stateright's server may listen. It checks neither `Host` nor `Origin`, so it gets a random loopback address, which a web
-/// page cannot guess. macOS has only the second one.
+/// The addresses that Stateright's server tries to listen on. That server checks neither `Host` nor `Origin`,
+/// so the first is a random loopback address, which a web page cannot guess. macOS has only the second one.
 fn hidden_addresses() -> [SocketAddr; 2] {
     let [first, second, third, ..] = RandomState::new().hash_one(()).to_le_bytes();
     let random = Ipv4Addr::new(127, first.clamp(1, 254), second, third);
     [random, Ipv4Addr::LOCALHOST].map(|address| (address, 0).into())
 }
 
-/// Sends each line at once. A page stops a search by closing the connection.
+/// Answers a request of the page, and sends each line as soon as it is ready. A page stops a search by
+/// closing the connection.
 fn answer(mut stream: &TcpStream, request: &Request, explorer: Explorer) -> io::Result<()> {
     // A browser does not let the pages of other sites send this type.
     if !request.is_json {
@@ -195,7 +199,7 @@ fn answer(mut stream: &TcpStream, request: &Request, explorer: Explorer) -> io::
     send("0\r\n\r\n")
 }
 
-/// The status and the body of Stateright's response.
+/// Sends a request to Stateright's server. Returns the status and the body of the response.
 fn ask(stateright: SocketAddr, method: &str, url: &str) -> io::Result<(String, String)> {
     let mut stream = TcpStream::connect(stateright)?;
     stream.write_all(format!("{method} {url} HTTP/1.0\r\n\r\n").as_bytes())?;

@@ -13,7 +13,7 @@ use katakv_model_process::{suggest, text::joined};
 use katakv_model_trace::{Claimed, Question, Trace};
 use std::path::PathBuf;
 
-/// So many of the names that fit are listed.
+/// The most matching names that an error lists.
 const CHOICES_MAX: usize = 8;
 
 /// Each name that can be opened, and a few words about it.
@@ -25,8 +25,8 @@ fn names() -> impl Iterator<Item = (&'static str, &'static str)> {
     bugs.chain(witnesses).chain(tests)
 }
 
-/// The name of which `part` is a part, whatever the case and punctuation.
-pub(super) fn whole_name(part: &str) -> Result<&'static str, String> {
+/// Finds the full name that contains `part`, ignoring case and punctuation.
+pub(super) fn full_name(part: &str) -> Result<&'static str, String> {
     let all = Vec::from_iter(names().map(|(name, _)| name));
     if let Some(name) = all.iter().find(|name| **name == part) {
         return Ok(name);

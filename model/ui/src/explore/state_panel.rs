@@ -25,7 +25,8 @@ pub(super) fn of(steps: &TraceSteps, number: usize) -> String {
     )
 }
 
-/// The `new` lines, marked unless they are among the `old` ones; then those that are gone.
+/// Renders the `new` lines, and marks those that are not among the `old` ones. Then renders the old lines
+/// that are gone.
 fn lines(old: &[String], new: &[String]) -> String {
     let mut gone = Vec::from_iter(old);
     let new = String::from_iter(new.iter().map(

@@ -37,7 +37,7 @@ struct OfMutant {
 static WORDS: LazyLock<Words> =
     LazyLock::new(|| toml::from_str(include_str!("stories.toml")).expect("stories.toml is valid"));
 
-/// What a violation calls a message that it quotes, by the message's first word.
+/// The noun that replaces a quoted message in a violation, by the message's first word.
 const MESSAGES: [(&str, &str); 6] = [
     ("Append ", "an append"),
     ("Appended ", "an acknowledgement"),
@@ -52,7 +52,7 @@ pub(super) fn promise(name: &str) -> Option<&'static str> {
     Some(&WORDS.properties.get(name)?[0])
 }
 
-/// The words of `mutant`, if they are about this property.
+/// The texts that `stories.toml` has for `mutant`, if `property` is the one that catches it.
 fn own_words(property: &str, mutant: Option<&Mutant>) -> Option<&'static OfMutant> {
     WORDS
         .mutants
@@ -65,7 +65,7 @@ pub(super) fn notice(property: &str, mutant: Option<&Mutant>) -> Option<&'static
     own.or_else(|| Some(&WORDS.properties.get(property)?[1]))
 }
 
-/// What a mistake puts out, or the correct protocol in its place, in plainer words.
+/// Rewrites the output of a mistake, or of the correct protocol in its place, in plainer words.
 pub(super) fn plain_output(text: &str) -> String {
     reworded(text.to_owned(), &WORDS.outputs)
 }
@@ -89,15 +89,16 @@ pub(super) struct Story {
     pub(super) property: String,
     /// The number of the step since which the property is violated.
     pub(super) step: usize,
-    /// Why, in the model's own sentence.
+    /// Why the property is violated, in the model's own sentence.
     pub(super) why: [String; 1],
     pub(super) markup: String,
 }
 
 impl Story {
-    /// Tells the failure of the path's claim, or else the violation of `built_in`.
+    /// Describes the failure of the path's claim, or else the violation of `built_in`.
     pub(super) fn of(cluster: &Cluster, path: &Explained, built_in: Option<&Property>) -> Option<Story> {
-        let (states, claim) = (&path.states, &path.claimed.claim);
+        let states = &path.states;
+        let claim = &path.claimed.claim;
         let (property, whys) = match (path.failure(), &claim.question) {
             (
                 Some(_),
@@ -197,7 +198,7 @@ pub(super) fn link(step: usize) -> String {
     format!("<a role=\"link\" tabindex=\"0\" data-step=\"{step}\">step {step}</a>")
 }
 
-/// The markup of a story. `promised` and `wrong` are markup, and `class` is that of the latter.
+/// Renders a story. `promised` and `wrong` are markup, and `class` is the CSS class of `wrong`.
 pub(super) fn rows(promised: String, class: &str, wrong: String, notice: Option<&str>) -> String {
     let rows = [
         ("promise", "Promised", Some(promised)),
@@ -227,7 +228,7 @@ fn as_clause(why: &str) -> String {
         .replace(". ", "; ")
 }
 
-/// `text` with words in place of the ids of entries and the fields of messages.
+/// Replaces the ids of entries and the fields of messages in `text` with words.
 fn plain(text: &str, states: &[State]) -> String {
     let pieces = without_ids(&with_verbs(text, states));
     let mut text = String::from_iter(pieces.split_inclusive('”').map(|piece| {

@@ -2,7 +2,7 @@
 
 use super::address::percent_encoded;
 use super::state_panel;
-use crate::diagram::{self, Sight, TraceSteps, escape};
+use crate::diagram::{self, TraceSteps, Viewport, escape};
 
 pub(super) fn paragraphs<'a>(class: &str, texts: impl IntoIterator<Item = &'a str>) -> String {
     texts
@@ -13,11 +13,11 @@ pub(super) fn paragraphs<'a>(class: &str, texts: impl IntoIterator<Item = &'a st
 
 /// The texts around the picture of a state, for any model.
 pub struct View<'a> {
-    /// What is explored.
+    /// The name of what is explored.
     pub title: &'a str,
-    /// What there is to say about that, in a sentence.
+    /// A sentence about what is explored.
     pub about: &'a str,
-    /// What else there is to say.
+    /// Further details about what is explored.
     pub background: &'a str,
     /// What the checks have found in this state.
     pub kept: &'a str,
@@ -27,7 +27,7 @@ pub struct View<'a> {
     pub saved: &'a str,
     /// The command that replays that file.
     pub replay: &'a str,
-    /// A text for each step that can follow. That of a delivery is `n0 → n1: ` and the message in full.
+    /// A text for each step that can follow. The text of a delivery is `n0 → n1: ` and the message in full.
     pub next: &'a [String],
 }
 
@@ -51,12 +51,12 @@ impl View<'_> {
             above: paragraphs("broken", violation),
             ..Parts::default()
         };
-        self.markup(steps, &parts, &Sight::at_end(steps, self.next))
+        self.markup(steps, &parts, &Viewport::at_end(steps, self.next))
     }
 
-    pub(super) fn markup(&self, steps: &TraceSteps, parts: &Parts, sight: &Sight<'_>) -> String {
-        let [picture, heads] = diagram::compact(steps, sight);
-        self.frame(parts, [&heads, &picture, &state_panel::of(steps, sight.now)])
+    pub(super) fn markup(&self, steps: &TraceSteps, parts: &Parts, viewport: &Viewport<'_>) -> String {
+        let [picture, heads] = diagram::compact(steps, viewport);
+        self.frame(parts, [&heads, &picture, &state_panel::of(steps, viewport.now)])
     }
 
     /// The frame around the markup of a timeline and of the whole state.

@@ -4,9 +4,11 @@ use super::tables::{cell, number, table};
 use super::{Edges, Sample};
 use katakv_model_process::text::grouped;
 
-/// How the number of a scope's unique states has grown, up to `unique` after `seconds`: a cell with a curve.
+/// Renders a table cell with a curve of how a scope's unique states have grown, up to `unique` after
+/// `seconds`.
 pub(super) fn growth<'a>(samples: impl Iterator<Item = &'a Sample>, seconds: f64, unique: usize) -> String {
-    let (width, height) = (150.0, 30.0);
+    let width = 150.0;
+    let height = 30.0;
     let points: String = samples
         .map(|sample| {
             let x = width * (sample.seconds / seconds.max(1e-3)).min(1.0);
@@ -28,7 +30,8 @@ pub(super) fn edges(all: &[Edges]) -> String {
     let most = all.iter().map(|edges| edges.in_model).max().unwrap_or(0);
     let percent = |count: usize| 100.0 * (count as f64).ln_1p() / (most.max(1) as f64).ln_1p();
     let rows = all.iter().map(|edges| {
-        let (in_model, taken) = (percent(edges.in_model), percent(edges.taken));
+        let in_model = percent(edges.in_model);
+        let taken = percent(edges.taken);
         let bars = format!(
             "<td><div class=\"all\" style=\"width:{in_model:.1}%\"></div>\
              <div class=\"taken\" style=\"width:{taken:.1}%\"></div></td>"

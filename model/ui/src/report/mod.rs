@@ -18,29 +18,29 @@ use katakv_model_trace::Trace;
 use std::io;
 use std::path::Path;
 
-/// How far a search was at some moment.
+/// The progress of a search at one moment.
 pub struct Sample {
     /// The scope that was searched.
     pub scope: &'static str,
     /// Seconds since the search began.
     pub seconds: f64,
-    /// Unique states.
+    /// The number of unique states so far.
     pub unique: usize,
 }
 
 /// The edges of one kind in the model's state graphs, and how many of them real nodes have taken.
 pub struct Edges {
-    /// The kind: a fault, a delivery, a timer...
+    /// The kind of edge, such as a fault, a delivery or a timer.
     pub class: String,
-    /// How many there are.
+    /// How many edges of this kind the model has.
     pub in_model: usize,
-    /// How many were taken.
+    /// How many of these edges real nodes have taken.
     pub taken: usize,
 }
 
 /// The result of one part of a run.
 pub struct PartResult {
-    /// Its name: `check`, `mutants`...
+    /// The part's name, such as `check` or `mutants`.
     pub name: &'static str,
     /// Whether everything that ran holds.
     pub holds: bool,
@@ -51,7 +51,7 @@ pub struct PartResult {
 }
 
 impl PartResult {
-    /// How the summary of a part begins that the machine has kept from running.
+    /// The prefix of the summary of a part that could not run because of a problem with the machine.
     pub const TROUBLE: &str = "trouble with this machine";
 
     /// The result in a few words. A part "holds" only if all of it ran.
@@ -72,7 +72,7 @@ pub struct Report {
     pub parts: Vec<PartResult>,
     /// The scopes that were checked.
     pub checked: Vec<ScopeReport>,
-    /// How far their searches were, from time to time.
+    /// Samples of the progress of those scopes' searches.
     pub samples: Vec<Sample>,
     /// The mutants that were searched for counterexamples.
     pub mutant_results: Vec<MutantResult>,
@@ -134,7 +134,7 @@ impl Report {
     }
 }
 
-/// Where the page of a counterexample is.
+/// The relative path of the page of a counterexample.
 fn link(name: &str) -> String {
     format!("counterexamples/{name}.html")
 }

@@ -11,7 +11,7 @@ use katakv_model_search::matrix::Matrix;
 use katakv_model_search::mutant_search::MutantResult;
 use katakv_model_search::verdicts::{self, PropertyVerdict};
 
-/// The whole page.
+/// Renders the whole page.
 pub(super) fn of(report: &Report) -> String {
     let mut body = parts(&report.parts);
     if !report.checked.is_empty() {
@@ -35,7 +35,7 @@ pub(super) fn of(report: &Report) -> String {
     )
 }
 
-/// Text as it was printed.
+/// Renders a section that shows `text` as it was printed.
 fn preformatted(title: &str, text: &str) -> String {
     format!(
         "<h2>{}</h2>\n<pre>{}</pre>\n",
@@ -107,7 +107,8 @@ fn properties(report: &Report) -> String {
             _ => "open",
         };
         let verdict = classed(class, &verdict.to_string());
-        let (description, source) = (escape(property.description), escape(property.source));
+        let description = escape(property.description);
+        let source = escape(property.source);
         let details = format!("<td>{description} <span class=\"aside\">({source})</span></td>");
         format!("{}{verdict}{details}", cell(property.name))
     });

@@ -9,7 +9,7 @@ use katakv_model_trace::Trace;
 pub struct SeededBugs {
     /// The names of the layers.
     pub layers: Vec<String>,
-    /// One for each bug.
+    /// One row for each bug.
     pub rows: Vec<SeededBug>,
     /// A remark about the run: how long it took, what is missing.
     pub note: String,
@@ -18,20 +18,21 @@ pub struct SeededBugs {
 /// Which layers catch one seeded bug.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SeededBug {
-    /// Its name.
+    /// The bug's name.
     pub bug: String,
-    /// What is wrong.
+    /// What the bug does wrong.
     pub description: String,
-    /// Whether each of [`SeededBugs::layers`] has caught it.
+    /// Whether each of [`SeededBugs::layers`] has caught the bug.
     pub caught: Vec<bool>,
     /// The shortest trace on which a real node differs from the model, and how it differs, in one line.
     pub shortest: Option<(Trace, String)>,
 }
 
-/// The section of the page.
+/// Renders the page's section on seeded bugs.
 pub(super) fn section(seeded_bugs: &SeededBugs) -> String {
     let caught = seeded_bugs.rows.iter().filter(|row| row.caught.contains(&true));
-    let (caught, bugs) = (caught.count(), seeded_bugs.rows.len());
+    let caught = caught.count();
+    let bugs = seeded_bugs.rows.len();
     let heads = format!(
         "bug|what is wrong|{}||shortest trace",
         seeded_bugs.layers.join("|")
@@ -54,7 +55,9 @@ fn row(row: &SeededBug) -> String {
         false => classed("bad", "SURVIVED"),
     };
     let shortest = row.shortest.as_ref().map(|(trace, divergence)| {
-        let (link, divergence, steps) = (link(&row.bug), escape(divergence), trace.steps.len());
+        let link = link(&row.bug);
+        let divergence = escape(divergence);
+        let steps = trace.steps.len();
         format!("<a href=\"{link}\" title=\"{divergence}\">{steps} steps</a>")
     });
     [

@@ -17,7 +17,8 @@ impl Figure<'_> {
         )
     }
 
-    /// Renders each client of the state, and the messages between two. `writes` has the acknowledged writes of all.
+    /// Renders each client of the state, and the messages between two clients. `writes` has the acknowledged
+    /// writes of all clients.
     pub(crate) fn clients(&self, writes: &[(Option<NodeId>, EntryId, String)]) -> String {
         let acknowledged = |client: Option<NodeId>| {
             let own = Vec::from_iter(writes.iter().filter(|it| it.0 == client));
@@ -45,7 +46,8 @@ impl Figure<'_> {
         )
     }
 
-    /// The token of the first or second client. A wrong one has what it has dropped, and the correct one, beside it.
+    /// Renders the token of the client at index `place`. If the token differs from that of the correct
+    /// protocol, also shows the entries that it has dropped, and the correct token.
     fn token(&self, place: usize) -> Option<String> {
         let token_in = |state: &State| state.clients().nth(place).map(|client| client.token());
         let own = token_in(self.state)?;

@@ -38,7 +38,7 @@ impl Figure<'_> {
         format!("{role} epoch{}", node.epoch().0 % 5)
     }
 
-    /// Only the log in the memory of a node.
+    /// Renders only the log that a node has in memory.
     pub(crate) fn log(&self, id: NodeId) -> String {
         format!(
             "<div class=\"figure listed\">{}</div>",
@@ -48,9 +48,10 @@ impl Figure<'_> {
 
     pub(super) fn machine(&self, id: NodeId) -> String {
         let rows_in = |state: &State| self.rows(state.replica(id));
-        let (before, correct) = (self.before.map(rows_in), self.correct.map(rows_in));
+        let before = self.before.map(rows_in);
+        let correct = self.correct.map(rows_in);
         let marked = |row: &str, class: &str| row.replacen("class=\"", &format!("class=\"{class} "), 1);
-        // The correct alternative has its own role and epoch, and no violation is about it.
+        // A row of the correct protocol is styled by its own role and epoch, and has no marks of a violation.
         let right = |row: &str| {
             let class = self
                 .correct
@@ -71,10 +72,12 @@ impl Figure<'_> {
         )
     }
 
-    /// The heading, the log, and the markup of each detail.
+    /// Renders the rows of a node: the heading, the log, and each detail.
     fn rows(&self, replica: &Replica) -> Vec<String> {
-        let (node, id) = (replica.node(), replica.node().id());
-        // The model restarts a node in the step of its crash. Until a game does, only the node's disk exists.
+        let node = replica.node();
+        let id = replica.node().id();
+        // The model restarts a node in the same step as its crash. A game restarts it later, and until then
+        // only the node's disk exists.
         let is_down = self.has(id, Fault::Down);
         let disk = self.cells(replica.disk().log(), |_| ("", ""));
         let memory = self.memory(replica);
@@ -109,9 +112,11 @@ impl Figure<'_> {
     }
 
     fn heading(&self, replica: &Replica) -> String {
-        let (node, id) = (replica.node(), replica.node().id());
+        let node = replica.node();
+        let id = replica.node().id();
         let is_down = self.has(id, Fault::Down);
-        // A first clause is about all its nodes. Later clauses also list voters and members.
+        // The first clause of a violation is about every node that it names. Later clauses also name nodes
+        // that are merely voters or members.
         let first_clauses = self
             .violations
             .iter()
@@ -142,14 +147,16 @@ impl Figure<'_> {
         part(&id.to_string(), "standing", &content)
     }
 
-    /// The rest of a violation from a later clause whose subject is the node.
+    /// Finds a later clause of a violation whose subject is the node. Returns the rest of the violation from
+    /// there.
     fn later_clause(&self, id: NodeId) -> Option<&str> {
         let leads = [", and", ", but", ";", "is violated:"].map(|lead| format!("{lead} {id} "));
         let rest = |lead| self.violations.iter().find_map(|why| why.split_once(lead));
         Some(leads.iter().map(String::as_str).find_map(rest)?.1)
     }
 
-    /// The members by which a node goes. They are marked if a violation says that the node can win among them.
+    /// Renders the members of the group as `node` knows them. They are marked if a violation says that the
+    /// node can win a majority of them.
     fn members(&self, node: &MemNode) -> String {
         let members = node.members();
         let joint = if members.is_joint() { "joint: " } else { "" };
@@ -159,8 +166,8 @@ impl Figure<'_> {
         format!("<span class=\"{class}\">{joint}{members}</span>")
     }
 
-    /// Renders the end of a log, and all from the first entry that a violation names. `marks` gives an entry's class,
-    /// and what follows its content.
+    /// Renders the last entries of `log`, and all entries from the first one that a violation names. `marks`
+    /// gives an entry's CSS class, and a suffix for its content.
     fn cells(&self, log: &MemLog, marks: impl Fn(EntryId) -> (&'static str, &'static str)) -> String {
         let indexes = (1..=log.last().index.0).map(Index);
         let ids = Vec::from_iter(indexes.filter_map(|it| Some(EntryId::new(log.epoch_at(it)?, it))));
@@ -179,7 +186,8 @@ impl Figure<'_> {
     }
 
     fn memory(&self, replica: &Replica) -> String {
-        let (node, disk) = (replica.node(), replica.disk());
+        let node = replica.node();
+        let disk = replica.disk();
         self.cells(node.log(), |id| {
             // The disk's log lacks the synced records that recovery refuses.
             let is_synced = disk.log().epoch_at(id.index) == Some(id.epoch)
@@ -211,7 +219,8 @@ impl Figure<'_> {
     }
 }
 
-/// A part of the picture that a sentence can point at. `content` is markup without another part.
+/// Renders a named part of the picture, which a sentence can point at. `content` is markup that contains no
+/// other part.
 pub(super) fn part(name: &str, class: &str, content: &str) -> String {
     format!("<div class=\"{class}\" data-name=\"{name}\">{content}</div>")
 }
@@ -228,7 +237,7 @@ fn remark(text: &str) -> String {
     format!("<span class=\"cells\"><em>{text}</em></span>")
 }
 
-/// The role of a node, and what keeps it from voting.
+/// Describes the role of a node, and anything that keeps it from voting.
 pub(crate) fn role(node: &MemNode) -> String {
     let role = match node.role() {
         Role::Follower { .. } if node.is_empty_learner() => return "no data".to_owned(),
@@ -268,14 +277,15 @@ pub(crate) fn value_of(entry: &Entry) -> Option<String> {
     }
 }
 
-/// What the acknowledged write is, in a word such as `delete`, if it puts no value.
+/// A word for the acknowledged write, such as `delete`. `None` if the write puts a value.
 pub(crate) fn verb_of(ack: &Ack, states: &[State]) -> Option<String> {
     let mut logs = states.iter().map(|state| state.replica(ack.node).node().log());
     let entry = logs.find_map(|log| log.entry(ack.at.index).filter(|it| it.id == ack.at))?;
     (value_of(entry).is_none() && !entry.payload.ops().is_empty()).then(|| content(entry))
 }
 
-/// The model calls every write after a value, as in `v1 (e1:3)`. This calls a delete `the delete (e1:3)`.
+/// Names each write in `text` that puts no value by its operation, as in `the delete (e1:3)`. The model names
+/// every write after a value, as in `v1 (e1:3)`.
 pub(crate) fn with_verbs(text: &str, states: &[State]) -> String {
     // Only a whole word is the name of a write. In `k=v1`, it is a value.
     let mut text = format!(" {text}");
@@ -291,7 +301,7 @@ pub(crate) fn with_verbs(text: &str, states: &[State]) -> String {
     text.split_off(1)
 }
 
-/// An entry in a word. A barrier has none.
+/// Describes an entry in one word. The word for a barrier is empty.
 fn content(entry: &Entry) -> String {
     let first_word = |text: String| String::from_iter(text.split(' ').next());
     value_of(entry).unwrap_or_else(|| match (&entry.payload, entry.payload.ops().first()) {

@@ -21,35 +21,35 @@ pub(crate) const STYLE: &str = include_str!("figure.css");
 pub(crate) const KEY: &str = "<b>e1:2</b> is the entry of epoch 1 (Raft's term) at index 2. Each leader begins with an \
     empty entry. <b>✓</b>: known to be committed. A dashed entry is not on disk yet.";
 
-/// What keeps a node from working.
+/// A fault that keeps a node from working.
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum Fault {
-    /// Only its disk exists.
+    /// The node has crashed, and only its disk exists.
     Down,
     CutOff,
     Stalled,
-    /// It takes no further step of a fair run.
+    /// The node stays down for the rest of a fair run.
     Away,
 }
 
 impl Fault {
-    /// The faults that last on a path after so many steps.
+    /// The faults that are in effect after the first `steps` of `path`.
     pub(crate) fn on_path(path: &Explained, steps: usize) -> Vec<(NodeId, Fault)> {
         Vec::from_iter(path.away_after(steps).map(|id| (id, Fault::Away)))
     }
 }
 
-/// A message, request or reply. An end that is no replica is the client.
+/// The label of a message, request or reply in the picture. An end that is not a replica is the client.
 pub(crate) struct Note {
     pub(crate) ends: [NodeId; 2],
     pub(crate) class: &'static str,
     pub(crate) text: String,
-    /// What appears when it is selected: each message that it stands for, with all fields, and the index of the step
-    /// that delivers that message, among those that can follow.
+    /// The details that appear when the note is selected. Each item has the full text of a message that the
+    /// note stands for, and the index of the step that delivers it among the possible next steps.
     pub(crate) fields: Vec<(String, Option<usize>)>,
 }
 
-/// What to draw, and what to mark.
+/// The picture of one state: what to draw, and what to mark.
 pub(crate) struct Figure<'a> {
     cluster: &'a Cluster,
     state: &'a State,
@@ -60,7 +60,8 @@ pub(crate) struct Figure<'a> {
     pub(crate) entries_max: usize,
     pub(crate) faults: Vec<(NodeId, Fault)>,
     pub(crate) notes: Vec<Note>,
-    /// Why properties are violated. The entries that these sentences name are marked, and their subjects.
+    /// The sentences that say why properties are violated. The picture marks their subjects, and the entries
+    /// that they name.
     pub(crate) violations: &'a [String],
     /// The parts that differ from this earlier state are marked as changed.
     pub(crate) before: Option<&'a State>,
@@ -84,7 +85,8 @@ impl<'a> Figure<'a> {
         }
     }
 
-    /// The whole picture. `client` is the markup of [`Figure::client`] or [`Figure::clients`], or empty.
+    /// Renders the whole picture. `client` is the markup of [`Figure::client`] or [`Figure::clients`], or
+    /// empty.
     pub(crate) fn markup(&self, client: &str) -> String {
         let ids = self.ids();
         let requests = ids
@@ -103,7 +105,7 @@ impl<'a> Figure<'a> {
         )
     }
 
-    /// Only the nodes, one below the other.
+    /// Renders only the nodes, one below the other.
     pub(crate) fn nodes(&self) -> String {
         let machines = String::from_iter(self.ids().into_iter().map(|id| self.machine(id)));
         format!("<div class=\"figure listed\">{machines}</div>")
@@ -117,7 +119,7 @@ impl<'a> Figure<'a> {
         self.faults.contains(&(id, fault))
     }
 
-    /// The class of an entry, which is empty unless a violation names it.
+    /// The CSS class of an entry, which is empty unless a violation names the entry.
     fn named(&self, id: EntryId) -> &'static str {
         let mut words = self.violations.iter().flat_map(|why| words_of(why));
         let is_named = words.any(|word| word == id.to_string());
@@ -149,7 +151,8 @@ impl<'a> Figure<'a> {
         part(&format!("{id}-request"), "request", &String::from_iter(notes))
     }
 
-    /// Renders the connection between the nodes in two columns. Among more than three nodes, an idle one is left out.
+    /// Renders the connection between the nodes in two columns. With more than three nodes, returns `None`
+    /// for an idle connection.
     fn link(&self, ids: &[NodeId], columns: [usize; 2]) -> Option<String> {
         let [left, right] = columns.map(|column| ids[column]);
         let notes = String::from_iter(self.notes.iter().filter_map(|note| match note.ends {
@@ -202,7 +205,7 @@ impl Note {
     }
 }
 
-/// An append by its entries, and any other message in full.
+/// A label for `message`: an append is named by its entries, and any other message is printed in full.
 pub(crate) fn label(message: &Msg) -> String {
     match message {
         Msg::Peer(Message::Append { entries, .. }) if entries.is_empty() => "Heartbeat".to_owned(),

@@ -1,4 +1,5 @@
-//! Messages: an arrow from the step that sends one to the step that delivers it, or a stub if none does.
+//! Draws each message as an arrow from the step that sends it to the step that delivers it, or as a stub if
+//! no step does.
 
 use super::layout::{LINE, Layout, is_rightwards};
 use super::shapes::Svg;
@@ -6,7 +7,7 @@ use crate::diagram::sent_messages::SentMessage;
 use crate::diagram::text::{escape, shortened};
 use katakv_model_actors::CLIENT;
 
-/// The letters on an arrow: there is less room between the clients and the first replica.
+/// The shortened label of an arrow. There is less room between the clients and the first replica.
 fn label(sent: &SentMessage, suffix: &str) -> String {
     let letters = if [sent.from, sent.to].contains(&CLIENT) {
         17
@@ -17,18 +18,20 @@ fn label(sent: &SentMessage, suffix: &str) -> String {
 }
 
 impl Svg {
-    /// The arrow of a message, to each step that delivers it.
+    /// Draws an arrow to each step that delivers the message.
     pub(super) fn message(&mut self, layout: &Layout, sent: &SentMessage) {
         if sent.is_stub() {
             return;
         }
         let (side, end) = direction(sent, " end", "");
-        let (from, tip) = (layout.lane(sent.from), layout.lane(sent.to) - 7 * side);
+        let from = layout.lane(sent.from);
+        let tip = layout.lane(sent.to) - 7 * side;
         let class = format!("label{end}");
         for (place, delivered) in sent.delivered.iter().enumerate() {
             let arrives = layout.rows[*delivered].arrives;
             self.put(format_args!("<g><title>{}</title>", escape(&sent.text())));
-            // A level arrow has its label above. Others come from above, so theirs stands below.
+            // A horizontal arrow has its label above it. Other arrows come from above, so their labels go
+            // below.
             if sent.is_at_once() {
                 self.arrow("message", (from, arrives), (tip, arrives));
                 self.label(&class, (tip - 10 * side, arrives - 4), &label(sent, ""));
@@ -44,7 +47,7 @@ impl Svg {
         }
     }
 
-    /// The messages of a step that no step delivers, and its replies to clients.
+    /// Draws those messages of a step that no step delivers, and the step's replies to clients.
     pub(super) fn stubs<'a>(&mut self, layout: &Layout, sent: impl Iterator<Item = &'a SentMessage>) {
         for (place, sent) in sent.filter(|sent| sent.is_stub()).enumerate() {
             let from = layout.lane(sent.from);
@@ -65,7 +68,7 @@ impl Svg {
     }
 }
 
-/// 1 and `right` for a message to the right, -1 and `left` for one to the left.
+/// Returns 1 and `right` for a message to the right, and -1 and `left` for one to the left.
 fn direction<'a>(sent: &SentMessage, right: &'a str, left: &'a str) -> (i32, &'a str) {
     match is_rightwards(sent.from, sent.to) {
         true => (1, right),

@@ -1,4 +1,5 @@
-//! The picture for the Explorer, which has little room: narrow lanes, and what a step has changed as a line of text.
+//! Draws a trace for the Explorer, which has little room. The lanes are narrow, and a step's changes are a
+//! line of text.
 
 use super::layout::LINE;
 use super::shapes::Svg;
@@ -13,7 +14,7 @@ use std::ops::Range;
 
 /// The minimum width of a step's text, in pixels.
 const TEXT_MIN: i32 = 220;
-/// Room for the numbers of the steps, and from one lane to the next.
+/// The width of the column of step numbers, and the distance between two lanes, in pixels.
 const NUMBERS: i32 = 28;
 const LANE: i32 = 28;
 /// The width of a letter in wide fonts.
@@ -22,30 +23,30 @@ const LETTER: i32 = 7;
 const LINK_LETTERS: usize = 26;
 const HEADS: i32 = 18;
 
-/// From where a path is seen.
-pub(crate) struct Sight<'a> {
+/// The reader's view of a path: the selected step, the steps that can follow, and the available width.
+pub(crate) struct Viewport<'a> {
     /// The number of the selected step. Later ones are pale.
     pub(crate) now: usize,
     /// The steps that can follow the selected step. See [`SentMessage::delivery`].
     pub(crate) next: &'a [String],
-    /// In pixels.
+    /// The width of the picture, in pixels.
     pub(crate) width: i32,
 }
 
-impl Sight<'_> {
+impl Viewport<'_> {
     /// The width that fits a laptop.
     pub(crate) const WIDTH: i32 = 1010;
 
-    pub(crate) fn at_end<'a>(trace_steps: &TraceSteps, next: &'a [String]) -> Sight<'a> {
-        Sight {
+    pub(crate) fn at_end<'a>(trace_steps: &TraceSteps, next: &'a [String]) -> Viewport<'a> {
+        Viewport {
             now: trace_steps.steps.len() - 1,
             next,
-            width: Sight::WIDTH,
+            width: Viewport::WIDTH,
         }
     }
 
-    /// The place of the next step that delivers `sent`, if that is in flight. Of equal messages, an
-    /// earlier one may have been lost, so only the latest counts.
+    /// The index in `next` of the step that delivers `sent`, if that is in flight. Only the latest of several
+    /// equal messages counts, because an earlier one may have been lost.
     fn choice(&self, trace_steps: &TraceSteps, sent: &SentMessage) -> Option<usize> {
         let is_open =
             |it: &SentMessage| it.sent <= self.now && it.delivered.iter().all(|step| *step > self.now);
@@ -86,11 +87,11 @@ impl Lanes {
     }
 }
 
-/// The markup of the lines of a step, each with its class.
+/// Renders the lines of a step, each with its CSS class.
 fn lines(
     trace_steps: &TraceSteps,
     number: usize,
-    sight: &Sight<'_>,
+    viewport: &Viewport<'_>,
     letters: usize,
 ) -> Vec<(&'static str, String)> {
     let step = &trace_steps.steps[number];
@@ -105,8 +106,8 @@ fn lines(
         }
         lines
     };
-    if !step.told.brief.is_empty() {
-        return wrapped(&step.told.brief);
+    if !step.annotations.brief.is_empty() {
+        return wrapped(&step.annotations.brief);
     }
     let change = |change: &Change| match change.kind {
         Kind::Appended => Some(format!("appended: {}", change.label)),
@@ -121,7 +122,7 @@ fn lines(
             .filter(|sent| sent.sent == number)
     };
     let mut notes = Vec::from_iter(step.changes.iter().filter_map(change));
-    let settled = sent().filter(|sent| !sent.is_at_once() && sight.choice(trace_steps, sent).is_none());
+    let settled = sent().filter(|sent| !sent.is_at_once() && viewport.choice(trace_steps, sent).is_none());
     notes.extend(by_receivers(settled, |sent| sent.label_with(", not delivered")));
     // The replies of a foreign program are among the values of its step.
     let replies = sent().filter(|sent| sent.is_reply_at_once() && trace_steps.taken_by != TakenBy::Opaque);
@@ -134,10 +135,10 @@ fn lines(
         (class, step.description.clone()),
         ("reply", by_receivers(replies, SentMessage::content).join(" · ")),
         ("notes", notes.join(" · ")),
-        ("value", step.told.values.join(" · ")),
-        ("role", step.told.marks.join(" ")),
+        ("value", step.annotations.values.join(" · ")),
+        ("role", step.annotations.marks.join(" ")),
     ]);
-    lines.extend(wrapped(&step.told.outputs));
+    lines.extend(wrapped(&step.annotations.outputs));
     let links_per_line = (letters / LINK_LETTERS).clamp(1, 2);
     let links = Vec::from_iter(sent().filter_map(|sent| {
         let words = shortened(
@@ -146,7 +147,7 @@ fn lines(
         );
         Some(format!(
             "<tspan data-choice=\"{}\">{}</tspan>",
-            sight.choice(trace_steps, sent)?,
+            viewport.choice(trace_steps, sent)?,
             escape(&words)
         ))
     }));
@@ -158,20 +159,20 @@ fn lines(
     lines
 }
 
-/// The picture, and the names of its lanes as a picture of their own.
-pub(crate) fn compact(trace_steps: &TraceSteps, sight: &Sight<'_>) -> [String; 2] {
-    excerpt(trace_steps, sight, 0..trace_steps.steps.len())
+/// Draws the compact picture. Returns it, and the names of its lanes as a separate picture.
+pub(crate) fn compact(trace_steps: &TraceSteps, viewport: &Viewport<'_>) -> [String; 2] {
+    excerpt(trace_steps, viewport, 0..trace_steps.steps.len())
 }
 
 /// Draws only these `rows` of the diagram. Other rows have no height, so their messages cross the edge of
 /// the picture.
-pub(crate) fn excerpt(trace_steps: &TraceSteps, sight: &Sight<'_>, rows: Range<usize>) -> [String; 2] {
+pub(crate) fn excerpt(trace_steps: &TraceSteps, viewport: &Viewport<'_>, rows: Range<usize>) -> [String; 2] {
     let lanes = Lanes::of(trace_steps);
-    let width = sight.width.max(lanes.end() + TEXT_MIN);
+    let width = viewport.width.max(lanes.end() + TEXT_MIN);
     let letters = ((width - lanes.end() - 12) / LETTER) as usize;
     let texts = Vec::from_iter(
         rows.clone()
-            .map(|number| lines(trace_steps, number, sight, letters)),
+            .map(|number| lines(trace_steps, number, viewport, letters)),
     );
     let mut tops = vec![0; rows.start + 1];
     for text in &texts {
@@ -183,7 +184,7 @@ pub(crate) fn excerpt(trace_steps: &TraceSteps, sight: &Sight<'_>, rows: Range<u
     let mut svg = Svg::file(width, bottom + 2, &trace_steps.title);
     for (number, step) in steps() {
         let broken = if step.violations.is_empty() { "" } else { " broken" };
-        let now = if number == sight.now { " now" } else { "" };
+        let now = if number == viewport.now { " now" } else { "" };
         let height = tops[number + 1] - tops[number];
         svg.rect(
             &format!("class=\"row{broken}{now}\" data-step=\"{number}\""),
@@ -198,7 +199,7 @@ pub(crate) fn excerpt(trace_steps: &TraceSteps, sight: &Sight<'_>, rows: Range<u
     for (place, lane) in trace_steps.lanes().enumerate() {
         svg.band(trace_steps, place, lanes.x(lane), &tops, 0);
     }
-    svg.messages(trace_steps, &lanes, &tops, sight, &rows);
+    svg.messages(trace_steps, &lanes, &tops, viewport, &rows);
     for ((number, step), text) in steps().zip(&texts) {
         let y = tops[number] + 14;
         svg.label("number end", (NUMBERS - 4, y), &number.to_string());
@@ -223,7 +224,7 @@ pub(crate) fn excerpt(trace_steps: &TraceSteps, sight: &Sight<'_>, rows: Range<u
     if let Some(first) = trace_steps.repeats_from {
         svg.cycle(width - 4, tops[first], bottom);
     }
-    let later = tops[sight.now + 1];
+    let later = tops[viewport.now + 1];
     svg.rect("class=\"later\"", (0, later), width, bottom - later);
     let mut heads = Svg::default();
     heads.begin(width, HEADS, "aria-hidden=\"true\"");
@@ -245,7 +246,7 @@ impl Svg {
         trace_steps: &TraceSteps,
         lanes: &Lanes,
         tops: &[i32],
-        sight: &Sight<'_>,
+        viewport: &Viewport<'_>,
         rows: &Range<usize>,
     ) {
         let is_in_rows = |sent: &&SentMessage| {
@@ -259,7 +260,7 @@ impl Svg {
             let side = (to - from).signum();
             let leaves = tops[sent.sent] + if sent.is_reply_at_once() { 22 } else { 10 };
             let leaves = if rows.contains(&sent.sent) { leaves } else { 0 };
-            let choice = sight.choice(trace_steps, sent);
+            let choice = viewport.choice(trace_steps, sent);
             let link = String::from_iter(choice.map(|choice| format!(" data-choice=\"{choice}\"")));
             self.put(format_args!(
                 "<g class=\"{}\"{link}><title>{}</title>",

@@ -1,13 +1,14 @@
-//! Where everything stands. Text is not measured: every letter counts as wide as those of wide fonts.
+//! Computes the position of everything in the picture. Text is not measured: every character is assumed to be
+//! as wide as in a wide font.
 
 use super::legend;
 use crate::diagram::changes::Change;
 use crate::diagram::text::{shortened, wrap};
-use crate::diagram::trace_steps::{DrawnStep, TakenBy, Told, TraceSteps};
+use crate::diagram::trace_steps::{Annotations, DrawnStep, TakenBy, TraceSteps};
 use katakv_core::NodeId;
 use katakv_model_actors::CLIENT;
 
-/// From the edge to the drawing.
+/// The distance from the edge to the drawing.
 pub(super) const MARGIN: i32 = 16;
 /// Room for the number of a step.
 const NUMBERS: i32 = 30;
@@ -15,14 +16,15 @@ const NUMBERS: i32 = 30;
 const CLIENT_LANE: i32 = 120;
 /// Room for a replica with its disk.
 pub(super) const REPLICA_WIDTH: i32 = 226;
-/// From a replica's lane to its changes in memory, to its disk, and to the changes on the disk.
+/// The distances from a replica's lane to its changes in memory, to its disk, and to the changes on the disk.
 pub(super) const TO_MEMORY: i32 = 14;
 pub(super) const TO_DISK: i32 = 102;
 pub(super) const TO_DISK_LABELS: i32 = 114;
-/// Room for the descriptions of the steps, and the letters in a line of them.
+/// The width of the steps' descriptions: in pixels, and in characters per line.
 const DESCRIPTIONS: i32 = 344;
 const DESCRIPTION_LETTERS: usize = 50;
-/// Letters in a line of a change in memory, and on the disk; and in a whole change, which may have a real value.
+/// The most characters in a line of a change in memory, in a line of a change on the disk, and in a whole
+/// change. A change may contain a long value from a real node.
 const MEMORY_LETTERS: usize = 13;
 const DISK_LETTERS: usize = 15;
 const CHANGE_LETTERS: usize = 160;
@@ -35,25 +37,25 @@ pub(super) const HEAD_HEIGHT: i32 = 30;
 
 /// The row of a step.
 pub(super) struct Row {
-    /// Its upper edge. If the names of the lanes are repeated, they stand above it.
+    /// The row's upper edge. If the names of the lanes are repeated, they are above it.
     pub(super) top: i32,
     pub(super) height: i32,
     pub(super) has_heads: bool,
-    /// Where a message arrives.
+    /// The y coordinate at which a message arrives.
     pub(super) arrives: i32,
-    /// Where the first change stands.
+    /// The y coordinate of the first change.
     pub(super) changes: i32,
-    /// Where the first message leaves that is drawn as a stub, and where all others leave.
+    /// The y coordinates at which the first stub leaves, and at which all arrows leave.
     pub(super) stubs: i32,
     pub(super) leaves: i32,
-    /// The texts, wrapped.
+    /// The step's description and its messages, wrapped into lines.
     pub(super) description: Vec<String>,
     pub(super) sends: Vec<String>,
-    /// What stands below the row: the class of each box, and its lines.
+    /// The boxes below the row, each with its CSS class and its lines.
     pub(super) boxes: Vec<(&'static str, Vec<String>)>,
 }
 
-/// The whole picture.
+/// The layout of the whole picture.
 pub(super) struct Layout {
     pub(super) width: i32,
     pub(super) height: i32,
@@ -63,7 +65,7 @@ pub(super) struct Layout {
     /// The upper edge of the legend.
     pub(super) legend: i32,
     first_lane: i32,
-    /// How many lanes are of replicas.
+    /// The number of replicas' lanes.
     replicas: i32,
 }
 
@@ -83,12 +85,12 @@ impl Layout {
             let are_many_left = trace_steps.steps.len() - number > HEADS_EVERY / 2;
             let has_heads = number > 0 && number.is_multiple_of(HEADS_EVERY) && are_many_left;
             top += if has_heads { HEAD_HEIGHT } else { 0 };
-            let Told {
+            let Annotations {
                 mistakes,
                 marks,
                 remarks,
                 ..
-            } = &step.told;
+            } = &step.annotations;
             let boxes = [
                 ("mistake", mistakes),
                 ("violation", &step.violations),
@@ -117,16 +119,16 @@ impl Layout {
         }
     }
 
-    /// The lane of a replica, or of the clients.
+    /// The x coordinate of the lane of a replica, or of the clients.
     pub(super) fn lane(&self, node: NodeId) -> i32 {
         match node {
             CLIENT => MARGIN + NUMBERS + CLIENT_LANE / 2,
-            // The clients have the id after the initial members.
+            // The clients' id follows those of the initial members, so later replicas move one lane left.
             NodeId(id) => self.first_lane + REPLICA_WIDTH * (i32::from(id) - i32::from(node > CLIENT)),
         }
     }
 
-    /// Where the descriptions begin.
+    /// The x coordinate at which the descriptions begin.
     pub(super) fn descriptions(&self) -> i32 {
         self.first_lane + REPLICA_WIDTH * self.replicas - 4
     }
@@ -142,13 +144,13 @@ fn row(trace_steps: &TraceSteps, number: usize, step: &DrawnStep, top: i32) -> R
     let sends: Vec<String> = step
         .sends
         .iter()
-        .chain(&step.told.values)
+        .chain(&step.annotations.values)
         .flat_map(|line| wrap(line, DESCRIPTION_LETTERS + 2))
         .collect();
     let mut messages = trace_steps.sent_messages.iter();
     let arrival = messages.find(|sent| sent.delivered.contains(&number) && !sent.is_reply_at_once());
     let arrives = top + 14;
-    // The label of an arrow from the right stands where the changes would begin.
+    // Start the changes lower if an arrow comes from the right, because its label is in their way.
     let changes = match arrival {
         Some(sent) if is_rightwards(sent.from, sent.to) => arrives - 5,
         Some(_) => arrives + LINE,
@@ -164,7 +166,8 @@ fn row(trace_steps: &TraceSteps, number: usize, step: &DrawnStep, top: i32) -> R
     let lines = lines(true).max(lines(false)) as i32;
     let below_arrival = match (arrival, trace_steps.taken_by) {
         (None, _) => arrives,
-        // No change in memory keeps the label of a reply away from that of the arrival.
+        // An opaque step has no change in memory that would separate the label of a reply from that of the
+        // arrival, so leave more room.
         (Some(_), TakenBy::Opaque) => arrives + LINE + 2,
         (Some(_), _) => arrives + 10,
     };

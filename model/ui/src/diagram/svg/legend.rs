@@ -1,10 +1,10 @@
-//! What the signs mean. It stands above the picture, for those who see one for the first time.
+//! Draws the legend above the picture, which explains the signs to a new reader.
 
 use super::layout::{LINE, Layout, MARGIN};
 use super::shapes::Svg;
 use crate::diagram::trace_steps::TakenBy;
 
-/// The signs by their classes, in lines of [`COLUMNS`].
+/// The CSS class and the meaning of each sign. The legend shows them in lines of [`COLUMNS`].
 const SIGNS: [(&str, &str); 10] = [
     ("here", "the step happens here"),
     ("arrow", "message and its delivery"),
@@ -17,7 +17,7 @@ const SIGNS: [(&str, &str); 10] = [
     ("campaigns epoch1", "campaigns"),
     ("pre-votes", "asks for pre-votes"),
 ];
-/// These need the state of a replica.
+/// The signs that need a replica's state, and so never occur for an opaque program.
 const OF_STATE: [&str; 3] = ["+e1:2", "campaigns epoch1", "pre-votes"];
 const COLUMNS: usize = 5;
 const LINE_HEIGHT: i32 = LINE + 2;

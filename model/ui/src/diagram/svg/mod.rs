@@ -12,12 +12,12 @@ mod shapes;
 
 use super::text::escape;
 use super::trace_steps::{BandRole, TraceSteps};
-pub(crate) use compact::{Sight, compact, excerpt};
+pub(crate) use compact::{Viewport, compact, excerpt};
 use katakv_model_actors::CLIENT;
 use layout::{HEAD_HEIGHT, LINE, Layout, MARGIN, REPLICA_WIDTH, TO_DISK, TO_MEMORY};
 pub use shapes::{Point, Svg};
 
-/// The picture as one SVG file that loads nothing else.
+/// Draws the picture as one SVG file that loads nothing else.
 pub fn picture(trace_steps: &TraceSteps) -> String {
     let layout = Layout::of(trace_steps);
     let mut svg = Svg::file(layout.width, layout.height, &trace_steps.title);
@@ -76,7 +76,7 @@ pub(super) fn width(trace_steps: &TraceSteps) -> i32 {
     Layout::of(trace_steps).width
 }
 
-/// The names of the lanes alone, as wide as the picture. The page keeps them in sight.
+/// Draws only the names of the lanes, as wide as the picture. The page keeps them in sight.
 pub(super) fn heads(trace_steps: &TraceSteps) -> String {
     let layout = Layout::of(trace_steps);
     let mut svg = Svg::default();
@@ -86,7 +86,7 @@ pub(super) fn heads(trace_steps: &TraceSteps) -> String {
 }
 
 impl Svg {
-    /// A picture in a file of its own, with the styles that all pictures share.
+    /// Begins a picture for a file of its own, with the styles that all pictures share.
     pub fn file(width: i32, height: i32, title: &str) -> Svg {
         let mut svg = Svg::default();
         let label = format!("role=\"img\" aria-label=\"{}\"", escape(title));
@@ -95,7 +95,7 @@ impl Svg {
         svg
     }
 
-    /// The markup of the whole picture.
+    /// Ends the picture, and returns its markup.
     pub fn finish(self) -> String {
         self.markup + "</svg>\n"
     }
@@ -108,7 +108,7 @@ impl Svg {
         ));
     }
 
-    /// A frame around the steps that repeat, and an arrow from their end back to their beginning.
+    /// Draws a frame around the steps that repeat, and an arrow from their end back to their beginning.
     fn cycle(&mut self, right: i32, top: i32, bottom: i32) {
         self.put(format_args!(
             "<g class=\"cycle\" style=\"fill:none;stroke:var(--bad)\"><path stroke-dasharray=\"5 4\" d=\"M22 {top}H{right}V{bottom}H22\"/>\
@@ -116,14 +116,15 @@ impl Svg {
         ));
     }
 
-    /// The names above the lanes.
+    /// Draws the names above the lanes.
     fn heads(&mut self, layout: &Layout, trace_steps: &TraceSteps, top: i32) {
         let y = top + HEAD_HEIGHT - 10;
         for (lane, node) in trace_steps.lanes().zip(&trace_steps.members) {
             let x = layout.lane(lane);
             self.label("head", (x - 7, y), &node.to_string());
             self.label("subhead", (x + TO_MEMORY + 6, y), "in memory");
-            let (disk, top) = (x + TO_DISK, y - 8);
+            let disk = x + TO_DISK;
+            let top = y - 8;
             self.put(format_args!(
                 "<path class=\"drum\" d=\"M{} {top}v8a5 2.2 0 0 0 10 0v-8\"/>\
                  <ellipse class=\"drum\" cx=\"{disk}\" cy=\"{top}\" rx=\"5\" ry=\"2.2\"/>",
@@ -147,15 +148,17 @@ impl Svg {
         }
     }
 
-    /// The role of the replica in the lane at `x`, from step to step. `tops` are the upper edges of the rows, and the lower
-    /// edge of the last one. A leadership also tints so much `width`.
+    /// Draws a band that shows the role of the replica in the lane at `x`, from step to step. `tops` has the
+    /// upper edges of the rows, and the lower edge of the last one. A leadership also tints an area of this
+    /// `width`.
     fn band(&mut self, trace_steps: &TraceSteps, place: usize, x: i32, tops: &[i32], width: i32) {
         let mut first = 0;
         for steps in trace_steps
             .steps
             .chunk_by(|one, next| one.band_roles[place] == next.band_roles[place])
         {
-            let (top, height) = (tops[first], tops[first + steps.len()] - tops[first]);
+            let top = tops[first];
+            let height = tops[first + steps.len()] - tops[first];
             first += steps.len();
             match steps[0].band_roles[place] {
                 BandRole::Follower => {}

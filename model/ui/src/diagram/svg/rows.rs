@@ -9,7 +9,8 @@ use katakv_model_actors::CLIENT;
 
 impl Svg {
     pub(super) fn step(&mut self, layout: &Layout, number: usize, row: &Row, step: &DrawnStep) {
-        let (x, y) = (layout.descriptions(), row.top + 15);
+        let x = layout.descriptions();
+        let y = row.top + 15;
         self.label("number end", (MARGIN + 22, y), &number.to_string());
         let y = self.lines("description", (x, y), LINE, &row.description);
         self.lines("notes", (x, y), LINE, &row.sends);
@@ -19,7 +20,8 @@ impl Svg {
         }
         let mut top = row.top + row.height + 4;
         for (class, lines) in &row.boxes {
-            let (width, height) = (layout.width - MARGIN, box_height(lines));
+            let width = layout.width - MARGIN;
+            let height = box_height(lines);
             self.rect(
                 &format!("class=\"{class}s\""),
                 (MARGIN / 2, top),
@@ -32,7 +34,8 @@ impl Svg {
     }
 
     fn changes(&mut self, lane: i32, top: i32, changes: &[Change]) {
-        let (mut in_memory, mut on_disk) = (top + 7, top + 7);
+        let mut in_memory = top + 7;
+        let mut on_disk = top + 7;
         for change in changes {
             self.put(format_args!("<g><title>{}</title>", escape(&change.text())));
             if change.kind.is_on_disk() {

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use std::ops::Range;
 use std::sync::LazyLock;
 
-/// How long a game is.
+/// The length of a game, in turns and in steps.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub(super) struct Extent {
     turns: usize,
@@ -54,7 +54,7 @@ pub(super) fn frame(game: &Game, frame: &Frame) -> Value {
     })
 }
 
-/// Renders the step with this number, and what comes of it.
+/// Renders the step with this number, and its outcome.
 fn step_markup(game: &Game, number: usize) -> String {
     let description = game.description(number);
     let outcome = description

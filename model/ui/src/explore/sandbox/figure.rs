@@ -1,4 +1,4 @@
-//! The picture of a lesson. All of it is read from a game.
+//! Draws the picture of a lesson, entirely from the state of a game.
 
 use super::stage;
 use crate::diagram::figure::{Detail, Note, label};
@@ -8,7 +8,8 @@ use katakv_model_search::play::{Answer, Game, GameState};
 
 /// Renders the end of `game`. The reader has already seen its first `seen` steps.
 pub(super) fn markup(game: &Game, seen: usize, details: &[Detail]) -> String {
-    let (current, client) = (&game.current, &game.current.client);
+    let current = &game.current;
+    let client = &game.current.client;
     let mut figure = stage::figure(game, current);
     figure.details = details;
     figure.news = game.states.iter().zip(&game.trace.steps).skip(seen).collect();
@@ -55,7 +56,8 @@ pub(super) fn markup(game: &Game, seen: usize, details: &[Detail]) -> String {
     figure.markup(&figure.client(&client.token, writes))
 }
 
-/// The client's latest request to a node and its answer, unless that came before the latest command.
+/// The notes for the client's latest request to a node, and for its answer. `None` if that answer came before
+/// the latest command.
 fn exchange(current: &GameState, id: NodeId) -> Option<Vec<Note>> {
     let latest = current.client.exchanges.iter().rfind(|it| it.node == id);
     let exchange = latest.filter(|it| it.is_new || matches!(it.answer, Answer::Awaited(_)))?;

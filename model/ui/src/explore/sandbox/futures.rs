@@ -2,9 +2,9 @@
 //! A summary comes first. Then each command gets a row with the client's answers on both sides.
 
 use super::board;
-use crate::diagram::{self, Sight, TraceSteps, escape};
+use crate::diagram::{self, TraceSteps, Viewport, escape};
 use crate::explain::{Explained, Explainer, Mistake};
-use crate::explore::banner::told;
+use crate::explore::banner::mistakes_markup;
 use crate::explore::view::paragraphs;
 use crate::harm::Futures;
 use katakv_core::{AckLevel, Reply};
@@ -71,11 +71,11 @@ pub(super) fn markup(futures: &Futures, width: i32) -> Result<String, String> {
         if rows.is_empty() {
             return paragraphs("remark", ["No step."]);
         }
-        let sight = Sight {
+        let viewport = Viewport {
             width,
-            ..Sight::at_end(&drawings[side], &[])
+            ..Viewport::at_end(&drawings[side], &[])
         };
-        let [picture, heads] = diagram::excerpt(&drawings[side], &sight, rows);
+        let [picture, heads] = diagram::excerpt(&drawings[side], &viewport, rows);
         format!("<div class=\"picture\">{heads}{picture}</div>")
     };
 
@@ -128,7 +128,7 @@ pub(super) fn markup(futures: &Futures, width: i32) -> Result<String, String> {
         ),
         differences = paragraphs("difference", futures.differences().iter().map(String::as_str)),
         findings = board::findings(wrong),
-        mistakes = told(&mistakes),
+        mistakes = mistakes_markup(&mistakes),
         count = counted(fork - 1, "step"),
         alike = alike.get(1..).unwrap_or_default().join(" · "),
         common = picture(0, 0..fork),

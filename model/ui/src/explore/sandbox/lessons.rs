@@ -75,7 +75,8 @@ impl Lesson {
     fn game(&self, scene: usize, count: usize) -> Result<Game, String> {
         let mutant = self.is_wrong(scene).then_some(self.mutant.as_str());
         let earlier = self.scenes[..scene].iter().filter(|_| mutant.is_none());
-        let (mut commands, mut pause) = (Vec::new(), None);
+        let mut commands = Vec::new();
+        let mut pause = None;
         for sentence in earlier
             .flat_map(|it| &it.sentences)
             .chain(&self.scenes[scene].sentences[..count])

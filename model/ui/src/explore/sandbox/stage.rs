@@ -163,7 +163,8 @@ fn request_kind(input: &Input) -> Option<&'static str> {
 }
 
 fn node(game: &Game, current: &GameState, id: NodeId) -> String {
-    let (node, figure) = (current.state.replica(id).node(), figure(game, current));
+    let node = current.state.replica(id).node();
+    let figure = figure(game, current);
     let role = match node.serving() {
         _ if current.is_down(id) => "<mark>down</mark>".to_owned(),
         true => format!("<b>{}</b>, serves", figure::role(node)),
@@ -280,7 +281,7 @@ fn buttons(game: &Game, current: &GameState, id: NodeId) -> String {
     }))
 }
 
-/// A button is disabled if the scope has no such put left.
+/// Renders the client's put buttons. A button is disabled if the scope allows no further put at its level.
 fn put_buttons(game: &Game, current: &GameState) -> String {
     let levels = [
         (AckLevel::Quorum, "two nodes have"),
