@@ -1,13 +1,13 @@
 //! The simulated environment: machines, and the network between them.
 //!
 //! - `machine.rs`: a machine has a disk, a clock and randomness, and runs one process at a time
-//! - `machine/files.rs`: files, and what of them is not on the disk
+//! - `machine/files.rs`: files, and their unsynced writes
 //! - `machine/disk_faults.rs`: how a disk hangs, crawls, fails, returns damage or loses its power
 //! - `machine/port.rs`: lets a process listen where a killed one did
 //! - `machine/told.rs`: checks that a node tells its peers only what its small files hold
 //! - `machine/tree.rs`: the LSM tree of the store, in memory
-//! - `machine/platform.rs`: what the store finds here instead of the operating system
-//! - `network.rs`: carries packets between machines, or not
+//! - `machine/platform.rs`: replaces the operating system for a simulated process
+//! - `network.rs`: carries packets between machines, or delays or drops them
 //! - `branching/`: another disk, for a search that branches at each operation
 //!
 //! Everything runs on one thread. Each process has its own runtime, whose time stands still while it works. So
@@ -28,5 +28,5 @@ pub use turmoil_net::shim::tokio::net::TcpStream;
 /// The data directory of each node.
 pub const DATA: &str = "/data";
 
-/// How long a step is, and how long a packet takes at least.
+/// The length of one step of the simulation, which is also the minimum latency of a packet.
 pub const STEP: Duration = Duration::from_millis(10);

@@ -54,7 +54,7 @@ pub(super) struct State {
     pub(super) rng: SmallRng,
     pub(super) unix_time: Duration,
     pub(super) locks: BTreeSet<PathBuf>,
-    /// How many processes it has started.
+    /// How many processes the machine has started.
     pub(super) processes: u16,
     files: Fs,
     pub(super) page_cache: PageCache,
@@ -67,17 +67,18 @@ pub(super) struct State {
     pub(super) disk_control: Option<DiskControl>,
     pub(super) interceptor: Option<Interceptor>,
     pub(super) stored: Stored,
-    /// Whether its file system can be written past the page cache.
+    /// Whether the file system supports direct writes, which bypass the page cache.
     pub(super) has_direct_writes: bool,
     /// Whether a connection to the machine's own address succeeds. Behind a NAT without hairpinning it hangs.
     pub(super) reaches_itself: bool,
-    /// Whether any process has tried such a connection.
+    /// Whether any process has tried to connect to the machine's own address.
     has_dialed_itself: bool,
     /// Whether snapshot transfers wait as long as those of a real process before they give up.
     pub(super) has_real_transfer_timeout: bool,
     pub(super) reached: BTreeSet<Mechanism>,
     pub(super) reached_lately: BTreeSet<Mechanism>,
-    /// The budgets of its last process, by name. Each says how much of that budget is taken.
+    /// The budgets of the machine's latest process, by name. Each function returns how much of its budget is
+    /// in use.
     pub(super) budgets: BTreeMap<&'static str, Box<dyn Fn() -> usize + Send>>,
 }
 
@@ -85,7 +86,7 @@ thread_local! {
     static CURRENT: RefCell<Option<Machine>> = const { RefCell::new(None) };
 }
 
-/// Asks the machine whose process runs.
+/// Calls `ask` with the state of the machine whose process is running.
 pub(super) fn current<T>(ask: impl FnOnce(&mut State) -> T) -> T {
     CURRENT.with_borrow(|machine| {
         let machine = machine.as_ref().expect("a simulated process runs on a machine");
@@ -108,12 +109,12 @@ pub(super) fn route_to(server: SocketAddr) -> Option<SocketAddr> {
     })
 }
 
-/// The tables of the storage engine in `dir`. New ones are empty.
+/// Returns the storage engine's tables in `dir`, and creates empty ones if there are none.
 pub(super) fn tables(dir: &Path) -> tree::Shared {
     current(|machine| Arc::clone(machine.tables.entry(dir.to_owned()).or_default()))
 }
 
-/// The storage engine's tables move with their directory.
+/// Moves the storage engine's tables along with their renamed directory.
 pub(super) fn rename_tables(from: &Path, to: &Path) {
     current(|machine| {
         for (dir, tables) in std::mem::take(&mut machine.tables) {
@@ -145,7 +146,7 @@ pub(super) fn check_change() -> io::Result<()> {
 /// What a disk held at some time.
 #[derive(Clone)]
 pub struct Disk {
-    /// By path; directories have no content.
+    /// The content of each file, by path. A directory has `None`.
     files: BTreeMap<PathBuf, Option<Vec<u8>>>,
     tables: BTreeMap<PathBuf, MemoryVersion>,
 }
@@ -180,29 +181,29 @@ impl Machine {
         }))
     }
 
-    /// Where the network finds it.
+    /// The machine's address in the simulated network.
     pub fn address(&self) -> IpAddr {
         self.0.address
     }
 
-    /// Where its process listens that others know as `port`.
+    /// Translates the public `port` to the port on which the machine's current process really listens.
     pub(super) fn port(&self, port: u16) -> u16 {
         port::own(port, self.0.state.lock().processes)
     }
 
-    /// Sets its clock, as the time since the Unix epoch.
+    /// Sets the machine's clock, as the time since the Unix epoch.
     pub fn set_clock(&self, unix_time: Duration) {
         let state = &mut *self.0.state.lock();
         state.unix_time = unix_time;
         state.files.set_now(unix_time);
     }
 
-    /// Makes its next random numbers those of `seed`.
+    /// Restarts the machine's random number generator from `seed`.
     pub fn reseed(&self, seed: u64) {
         self.0.state.lock().rng = SmallRng::seed_from_u64(seed);
     }
 
-    /// How its disk behaves from now on.
+    /// Sets how the machine's disk behaves from now on.
     pub fn set_disk(&self, conditions: DiskConditions) {
         let before = std::mem::replace(&mut self.0.state.lock().disk.conditions, conditions);
         if before.failures != conditions.failures {
@@ -254,47 +255,49 @@ impl Machine {
         self.0.state.lock().disk.aim = Aim::None;
     }
 
-    /// Lets the next read of the tables find one that has valid blocks under a wrong checksum, as a verification would.
+    /// Makes the next read of the tables report a stale table, as a verification would. A stale table has
+    /// valid blocks, but the wrong checksum.
     pub fn find_stale_table(&self) {
         self.0.state.lock().disk.finds_stale_table = true;
     }
 
-    /// Whether an aimed error or a failed read has hit its last process.
+    /// Whether the latest process has met an injected error or a failed read.
     pub fn has_refused_call(&self) -> bool {
         self.0.state.lock().disk.has_refused_call
     }
 
-    /// Whether its last process has yet to report a damaged block that it was told of.
+    /// Whether the latest process has got an error for a damaged block, and has not reported it yet.
     pub fn hides_damage(&self) -> bool {
         self.0.state.lock().disk.hides_damage
     }
 
-    /// Whether its last process was told of a damaged block.
+    /// Whether the latest process has got an error for a damaged block.
     pub fn has_met_damage(&self) -> bool {
         self.0.state.lock().disk.has_met_damage
     }
 
-    /// Whether its process has written to output that blocks. A real one would stand still.
+    /// Whether a process has written to an output that blocks. A real process would hang there.
     pub fn has_waited_for_output(&self) -> bool {
         self.0.state.lock().disk.has_waited_for_output
     }
 
-    /// What its node has told a peer before it was on the disk, since this was last asked.
+    /// Describes what the node has told a peer before it was on the disk, if that has happened since the last
+    /// call.
     pub fn told_too_early(&self) -> Option<String> {
         self.0.state.lock().stored.told_too_early.take()
     }
 
-    /// Whether its node has told a peer of a further step of the bootstrap, since this was last asked.
+    /// Whether the node has told a peer of a further step of the bootstrap since the last call.
     pub fn has_told_news(&self) -> bool {
         std::mem::take(&mut self.0.state.lock().stored.has_told_news)
     }
 
-    /// What its processes have done.
+    /// The mechanisms that the machine's processes have reached.
     pub fn reached(&self) -> BTreeSet<Mechanism> {
         self.0.state.lock().reached.clone()
     }
 
-    /// What they have done since this was last asked.
+    /// The mechanisms that the machine's processes have reached since the last call.
     pub fn take_reached(&self) -> BTreeSet<Mechanism> {
         std::mem::take(&mut self.0.state.lock().reached_lately)
     }
@@ -306,7 +309,7 @@ impl Machine {
         in_use.map(|(name, _)| *name).collect()
     }
 
-    /// Gives it an empty disk.
+    /// Gives the machine an empty disk.
     pub fn replace_disk(&self) {
         let state = &mut *self.0.state.lock();
         state.files = empty_disk(state.rng.random());
@@ -317,14 +320,15 @@ impl Machine {
         state.removed.clear();
     }
 
-    /// What was written and not synced is lost, or a part of it.
+    /// Simulates a power failure: the disk loses some or all of its unsynced writes.
     pub fn lose_power(&self) {
         let state = &mut *self.0.state.lock();
         state.disk.power = Power::Stays;
         state.files.crash();
         let _files = state.files.enter();
         state.page_cache.lose_power(&mut state.rng);
-        // They are all back now. A real disk may have any of the removals, in whatever order they were made.
+        // The crash has brought back every file whose removal was not synced. A real disk may keep any subset
+        // of those removals, regardless of their order.
         for path in std::mem::take(&mut state.removed) {
             if state.rng.random() && fs::remove_file(&path).is_ok() {
                 fs::sync_dir(path.parent().unwrap_or(&path)).expect("it had the file");
@@ -337,13 +341,14 @@ impl Machine {
         self.0.state.lock().page_cache.discard();
     }
 
-    /// Whether a power failure may have left half a write, and nobody has repaired that.
+    /// Whether a power failure may have left a torn write that has not been repaired yet.
     pub fn may_have_torn_files(&self) -> bool {
         self.0.state.lock().page_cache.is_torn
     }
 
-    /// Changes a bit in a file below `dir`, in the last write or in what was synced before it. `place` is from 0 to 1.
-    /// Returns that file, if there was anything.
+    /// Flips one bit in a file below `dir`, either in the last write or in what was synced before it.
+    /// `place`, from 0 to 1, chooses among the eligible bytes. Returns the file, or `None` if no byte is
+    /// eligible.
     pub fn flip_bit(&self, dir: &Path, in_last_write: bool, place: f64) -> Option<PathBuf> {
         let files = self.disk().expect("the disk can be read").files;
         let state = &mut *self.0.state.lock();
@@ -366,7 +371,7 @@ impl Machine {
         Some(path.to_path_buf())
     }
 
-    /// Copies its disk.
+    /// Returns a copy of the machine's disk.
     pub fn disk(&self) -> io::Result<Disk> {
         let mut files = BTreeMap::new();
         self.run(|| read_all(Path::new("/"), &mut files))?;
@@ -379,7 +384,7 @@ impl Machine {
         Ok(Disk { files, tables })
     }
 
-    /// Its disk holds again what it held when it was copied.
+    /// Replaces the machine's disk with the copy `disk`.
     pub fn restore(&self, disk: &Disk) -> io::Result<()> {
         self.replace_disk();
         let tables = disk.tables.iter();
@@ -388,13 +393,13 @@ impl Machine {
         {
             let state = &mut *self.0.state.lock();
             state.tables = tables;
-            // It may have been copied in such a state.
+            // The disk may have had a torn write when it was copied.
             state.page_cache.is_torn = true;
         }
         self.run(|| write_all(disk))
     }
 
-    /// Does something on this machine, at once.
+    /// Runs `work` synchronously, with this machine's disk, clock and network.
     pub fn run<T>(&self, work: impl FnOnce() -> T) -> T {
         let files = self.0.state.lock().files.clone();
         self.run_with(&files, work)

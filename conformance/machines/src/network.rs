@@ -1,5 +1,4 @@
-//! The network between the machines. It carries packets of TCP, and its caller decides what becomes of
-//! each.
+//! The network between the machines. It carries TCP packets, and its caller decides what becomes of each.
 
 use super::machine::{Machine, port};
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,24 +15,24 @@ const TRICKLE_BYTES: usize = 64;
 /// What becomes of a packet.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Fate {
-    /// It arrives after so long.
+    /// The packet arrives after this delay.
     Arrives(Duration),
-    /// It is lost.
+    /// The packet is lost.
     Lost,
-    /// If it carries data, that is lost, and both ends of its connection get a reset.
+    /// If the packet carries data, the data is lost, and both ends of the connection get a reset.
     Resets,
-    /// This `share` of its bytes arrives at once. The rest arrives at this time, and so do the later packets of its connection.
-    /// Other connections overtake them.
+    /// This `share` of the packet's bytes arrives at once. The rest arrives at `until`, and so do the later
+    /// packets of its connection. Other connections overtake them.
     Stalls { share: f64, until: Duration },
-    /// Its connection carries only so many bytes in a second.
+    /// The packet's connection is limited to this rate.
     Trickles { bytes_per_second: u32 },
 }
 
-/// The network. There is one at a time in a thread.
+/// The simulated network. A thread has at most one at a time.
 pub struct Network {
     net: EnterGuard,
     machines: Vec<Machine>,
-    /// By the time of their arrival, then in the order in which they were sent.
+    /// The packets in flight, ordered by their arrival time and then by the order in which they were sent.
     in_flight: BTreeMap<(Duration, u64), Packet>,
     sent: u64,
     /// When the last packet arrives, by sender and receiver. Packets do not overtake each other.
@@ -41,17 +40,19 @@ pub struct Network {
     /// The connections that stall or trickle, and when their last packet arrives.
     held: BTreeMap<Connection, Duration>,
     received: Received,
-    /// Once a firewall has forgotten its connections: those that were opened since. It drops the packets of all others.
+    /// The connections that were opened since a firewall lost its state. The firewall drops the packets of
+    /// all other connections. `None` if that has not happened.
     tracked: Option<BTreeSet<Connection>>,
     /// If set, that firewall sees only the connections that this machine opens.
     behind_firewall: Option<IpAddr>,
 }
 
 impl Network {
-    /// So soon does TCP give up on unacknowledged bytes in most runs, which are too short for a real timeout.
+    /// How soon TCP gives up on unacknowledged bytes in most runs, which are too short for a real timeout.
     pub const SHORT_TIMEOUT: Duration = Duration::from_secs(4);
 
-    /// Connects new machines, each with a seed. A connection ends if its bytes stay unacknowledged for `timeout`.
+    /// Creates a network with one new machine for each seed. A connection ends if its bytes stay
+    /// unacknowledged for `timeout`.
     pub fn new(seeds: impl IntoIterator<Item = u64>, timeout: Duration) -> (Network, Vec<Machine>) {
         let retransmits_max = timeout.as_millis() / (RETRANSMIT_STEPS * crate::STEP).as_millis();
         let config = KernelConfig::default()
@@ -80,7 +81,8 @@ impl Network {
         (network, machines)
     }
 
-    /// From now on nothing gets through on the connections that exist, and neither end is told. New ones work.
+    /// Drops all further packets of the existing connections, without telling either end. New connections
+    /// work.
     pub fn forget_connections(&mut self) {
         self.tracked = Some(BTreeSet::new());
         self.behind_firewall = None;
@@ -105,7 +107,7 @@ impl Network {
             || tracked.contains(&connection(packet))
     }
 
-    /// Puts `packet` on its way.
+    /// Schedules the delivery of `packet` according to its `fate`.
     fn send(&mut self, mut packet: Packet, fate: Fate, now: Duration) {
         let own = connection(&packet);
         let held_until = self.held.get(&own).copied();
@@ -154,12 +156,13 @@ impl Network {
         self.in_flight.insert((time, self.sent), packet);
     }
 
-    /// Takes what the machines have sent, and delivers what has arrived by `now`. `fate` decides about each
-    /// packet, by its sender, its receiver, and which of the two has accepted the connection.
+    /// Collects the packets that the machines have sent, and delivers those that arrive by `now`. `fate`
+    /// decides what becomes of each packet, given its sender, its receiver, and the one of them that accepted
+    /// the connection.
     pub fn step(&mut self, now: Duration, mut fate: impl FnMut(IpAddr, IpAddr, IpAddr) -> Fate) {
         let mut sent = Vec::new();
         self.net.egress_all(&mut sent);
-        // A process that ends drops its connections in any order.
+        // Sort for determinism: a process that ends drops its connections in any order.
         sent.sort_by_key(connection);
         self.held.retain(|_, until| now <= *until);
         for packet in sent {
@@ -261,7 +264,7 @@ fn reset(packet: &mut Packet) -> Option<Packet> {
     })
 }
 
-/// Takes the `first` bytes out of a packet that has more, as a packet of their own.
+/// Splits the `first` bytes off `packet`, as a packet of their own. `None` if either part would be empty.
 fn split_off(packet: &mut Packet, first: usize) -> Option<Packet> {
     if !(1..bytes(packet)).contains(&first) {
         return None;

@@ -1,4 +1,4 @@
-//! The calls of the store, on the disk of [`Files::run`].
+//! Implements the store's file operations on the disk of [`Files::run`].
 
 use super::*;
 
@@ -84,7 +84,7 @@ impl Disk for Branching {
         self.open(path, Mode::Read)?.sync_all()
     }
 
-    /// One process runs at a time.
+    /// Always succeeds, because only one process runs at a time.
     fn lock(&self, _: &Path) -> io::Result<Option<Lock>> {
         Ok(Some(Box::new(())))
     }
@@ -93,7 +93,7 @@ impl Disk for Branching {
         Ok(u64::MAX)
     }
 
-    /// A file grows by itself.
+    /// Preallocates nothing, because a simulated file grows on demand.
     fn preallocated(&self, _: u64) -> u64 {
         0
     }

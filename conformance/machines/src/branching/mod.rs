@@ -1,5 +1,5 @@
-//! A disk for a search that branches at each of its operations. The disk of a [`Machine`](super::Machine) cannot do that: its
-//! file system cannot be copied together with what is not synced.
+//! A disk for a search that branches at each disk operation. The disk of a [`Machine`](super::Machine) cannot
+//! serve there, because its file system cannot be copied together with its unsynced data.
 
 mod calls;
 
@@ -15,20 +15,20 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
-/// What a file system knows of when a file was created.
+/// How a file system records the creation times of files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BirthTimes {
     Kept,
-    /// A power failure sets them to 0, as btrfs did.
+    /// A power failure sets the creation times to 0, as btrfs did.
     LostWithPower,
-    /// There are none, and a new file always gets the inode of the one that it replaces.
+    /// Files have no creation time, and a new file always gets the inode of the file that it replaces.
     Unknown,
 }
 
 #[derive(Clone, Default)]
 pub struct Content {
     bytes: Arc<Vec<u8>>,
-    /// In the one file of the storage engine.
+    /// The rows of the storage engine, if this is its one file.
     rows: MemoryVersion,
     checksum: u32,
 }
@@ -49,18 +49,20 @@ pub struct Inode {
     is_dir: bool,
     content: Content,
     entries: Arc<BTreeMap<String, usize>>,
-    /// The [`Files::time`] of its creation. Only the file `origin` has one, since no other is asked for it.
+    /// The [`Files::time`] at which the inode was created. Only the file `origin` has a creation time,
+    /// because the store reads no other.
     born: u64,
     has_lost_birth: bool,
 }
 
-/// The inodes below a directory, by their paths there, each after its parent.
+/// The inodes below a directory, each with its relative path. A parent comes before its children.
 pub type Subtree = Vec<(PathBuf, Inode)>;
 
 /// The whole disk.
 #[derive(Clone)]
 pub struct Files {
-    /// Each as a process sees it, and as it is synced. The first is the root.
+    /// Two versions of each inode: as a process sees it, and as it was last synced. The first inode is the
+    /// root.
     inodes: Vec<Arc<[Inode; 2]>>,
     pub birth_times: BirthTimes,
     pub time: u64,
@@ -148,7 +150,7 @@ impl Files {
         *synced = seen.clone();
     }
 
-    /// The disk without what is not synced.
+    /// Returns a copy of the disk that has lost everything that was not synced.
     pub fn after_power_failure(&self) -> Files {
         let recover = |inode: &Arc<[Inode; 2]>| {
             let mut synced = inode[SYNCED].clone();
@@ -161,7 +163,8 @@ impl Files {
         }
     }
 
-    /// Equal for two disks that have the same below `dir`, synced and not.
+    /// Hashes the tree below `dir`. Two disks have the same hash if both their synced and their unsynced
+    /// contents are equal there.
     pub fn digest(&self, dir: &Path) -> u64 {
         let entries = self.inodes[0].iter().map(|root| root.entries.get(&name(dir)));
         entries.fold(0, |digest, number| {
@@ -189,7 +192,7 @@ impl Files {
         digest
     }
 
-    /// What is below `dir`.
+    /// Returns `dir` and all inodes below it.
     pub fn subtree(&self, dir: &Path) -> Subtree {
         let mut open = Vec::from_iter(self.find(dir).map(|number| (PathBuf::new(), number)));
         let mut subtree = Vec::new();
@@ -246,7 +249,8 @@ impl Files {
         self.sync(number);
     }
 
-    /// Does `work` on this disk. Also returns the disk as it was before each operation that could change it.
+    /// Runs `work` on this disk. Returns its result, and a copy of the disk from before each operation that
+    /// could change the disk.
     pub fn run<T>(&mut self, work: impl FnOnce() -> T) -> (T, Vec<Files>) {
         HISTORY.set(vec![self.clone()]);
         let done = disk::enter(&Branching, work);
@@ -255,7 +259,7 @@ impl Files {
         (done, history)
     }
 
-    /// How many such operations the work of [`Files::run`] has done so far.
+    /// How many operations that could change the disk the current [`Files::run`] has performed so far.
     pub fn operations() -> usize {
         HISTORY.with_borrow(|history| history.len() - 1)
     }

@@ -1,4 +1,4 @@
-//! What is wrong with the disk of a machine.
+//! The faults of a machine's disk.
 
 use crate::STEP;
 use katakv_platform::{DiskWork, Mechanism};
@@ -7,28 +7,28 @@ use rand::RngExt;
 use std::io;
 use std::time::Duration;
 
-/// For ever, as far as a run goes.
+/// The latency of an operation that hangs. It is longer than any run.
 const HANGS: Duration = Duration::from_secs(3600);
 
 /// How a disk behaves at the moment.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct DiskConditions {
-    /// How long it takes at most, by [`DiskWork`]. `None` if that hangs.
+    /// The maximum random latency of each kind of [`DiskWork`]. `None` if that kind hangs.
     pub latency_max: [Option<Duration>; 3],
-    /// How long a write of the log takes besides that.
+    /// A fixed latency that is added to each write of the log.
     pub sync_takes: Duration,
-    /// The same for [`DiskWork::Other`], such as a page of a snapshot.
+    /// A fixed latency that is added to [`DiskWork::Other`], such as a page of a snapshot.
     pub page_takes: Duration,
-    /// How likely it is that it refuses a write.
+    /// The probability that the disk refuses a write.
     pub failures: f64,
-    /// How likely it is that a read of the tables meets a damaged block.
+    /// The probability that a read of the tables meets a damaged block.
     pub damage: f64,
     /// Whether a block is damaged that only snapshots read.
     pub has_cold_damage: bool,
     /// The `errno` with which every read of the tables fails.
     pub read_errno: Option<i32>,
     pub free_bytes: u64,
-    /// Whether a write of diagnosis never returns.
+    /// Whether writing diagnostic output blocks for ever.
     pub output_blocks: bool,
 }
 
@@ -50,11 +50,11 @@ impl DiskConditions {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Power {
     Stays,
-    /// After so many calls, from the moment at which the server gets there.
+    /// The power fails after this many calls, counted from when the server reaches the mechanism.
     FailsAt(Mechanism, u32),
-    /// After so many more.
+    /// The power fails after this many more calls.
     FailsIn(u32),
-    /// No call has an effect any more.
+    /// The power has failed, so no call has an effect any more.
     HasFailed,
 }
 
@@ -63,9 +63,9 @@ pub enum Power {
 pub enum Injection {
     /// The disk's operations outlast the step, so a fault that begins with the next step finds them unfinished.
     Stall,
-    /// The disk takes so many more calls, refuses one, and then works again.
+    /// The disk accepts this many more calls, refuses one, and then works again.
     Error(u32),
-    /// The disk takes so many more calls, and then loses power.
+    /// The disk accepts this many more calls, and then loses power.
     PowerFailure(u32),
 }
 
@@ -79,13 +79,13 @@ pub(crate) enum Aim {
 
 pub(crate) struct DiskFaults {
     pub(crate) aim: Aim,
-    /// Whether [`Injection::Error`] or a failed read has hit the process that runs.
+    /// Whether the running process has met an [`Injection::Error`] or a failed read.
     pub(crate) has_refused_call: bool,
     pub(crate) conditions: DiskConditions,
     pub(crate) power: Power,
-    /// Whether the process that runs was told of a damaged block.
+    /// Whether the running process has got an error for a damaged block.
     pub(crate) has_met_damage: bool,
-    /// Whether that process has reported no damage since.
+    /// Whether the running process has not reported any damage since its last read error.
     pub(crate) hides_damage: bool,
     /// Whether the next read of the tables finds one of them stale.
     pub(crate) finds_stale_table: bool,
@@ -136,7 +136,7 @@ impl DiskFaults {
         }
     }
 
-    /// Counts a call that changes the disk. Fails if it has no power.
+    /// Counts a call that changes the disk. Fails if the disk has no power.
     pub(crate) fn check_power(&mut self) -> io::Result<()> {
         if let Power::FailsIn(calls) = self.power {
             self.power = calls.checked_sub(1).map_or(Power::HasFailed, Power::FailsIn);
@@ -155,7 +155,7 @@ impl DiskFaults {
         }
     }
 
-    /// Counts a call that changes the disk. Fails if an error is aimed at it.
+    /// Counts a call that changes the disk. Fails if [`Injection::Error`] is due at this call.
     pub(crate) fn check_aim(&mut self) -> io::Result<()> {
         match &mut self.aim {
             Aim::Reached(Injection::Error(0)) => {
@@ -184,7 +184,7 @@ impl DiskFaults {
         self.check_block(is_cold, rng)
     }
 
-    /// The same for the read of one row. `is_damaged` leaves nothing to chance.
+    /// Fails if the read of one row meets damage. With `is_damaged`, the block is certain to be damaged.
     pub(crate) fn check_block(&mut self, is_damaged: bool, rng: &mut impl RngExt) -> io::Result<()> {
         if std::mem::take(&mut self.finds_stale_table) {
             return Err(stale_error(0, "store/tables/0".as_ref()));
@@ -197,7 +197,7 @@ impl DiskFaults {
         })
     }
 
-    /// What the disk makes of one read of the tables.
+    /// Decides whether one read of the tables fails under the current conditions, and with which error.
     pub(crate) fn read(&self, is_damaged: bool, rng: &mut impl RngExt) -> io::Result<()> {
         if let Some(errno) = self.conditions.read_errno {
             return Err(io::Error::from_raw_os_error(errno));

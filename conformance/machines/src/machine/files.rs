@@ -1,10 +1,10 @@
-//! Files, and what of them is not on the disk.
+//! Simulated files, and the page cache that tracks their unsynced writes.
 //!
-//! The simulated file system loses what was not synced, but its syncs never fail, and a torn write is cut at its end.
-//! [`File`] adds what real disks do. When the power fails, each sector that was not synced is there, or not, or
-//! ruined with all that it had before (Alagappan et al., *Protocol-Aware Recovery*, FAST 2018). And when a
-//! sync fails, the system forgets that these sectors are not on the disk: a later sync succeeds without them,
-//! unless they were written again.
+//! The simulated file system loses what was not synced, but its syncs never fail, and a torn write only loses
+//! its end. [`File`] adds what real disks do. When the power fails, each unsynced sector has its new content,
+//! its old content, or garbage in place of both (Alagappan et al., *Protocol-Aware Recovery*, FAST 2018).
+//! When a sync fails, the operating system forgets that its sectors are not on the disk. A later sync
+//! succeeds without them, unless they were written again.
 
 use crate::machine::{check_disk, check_power, current};
 use katakv_storage::disk::{self, Metadata, Mode};
@@ -16,25 +16,25 @@ use std::path::{Path, PathBuf};
 use turmoil_fs::FsContext;
 use turmoil_fs::shim::std::fs;
 
-/// A disk writes this many bytes at once. Sectors are small as all else here is, so that a
-/// group of records takes several.
+/// How many bytes a disk writes at once. Sectors are tiny, like all sizes in the simulation, so that a group
+/// of records spans several.
 pub(crate) const SECTOR_BYTES: u64 = 64;
 
-/// What was written at some place of a file, and is not on the disk.
+/// Tracks the sectors that were written but are not on the disk.
 #[derive(Default)]
 pub(crate) struct PageCache {
-    /// By file and number.
+    /// The unsynced sectors, by file and sector number.
     sectors: BTreeMap<(PathBuf, u64), Sector>,
-    /// Where the last write began that came when everything before was synced.
+    /// The file and offset of the last write that began when all earlier writes were synced.
     synced: Option<(PathBuf, u64)>,
-    /// The power has failed, and nothing was synced since.
+    /// Whether the power has failed, and nothing has been synced since.
     pub(crate) is_torn: bool,
 }
 
 struct Sector {
-    /// What the disk has there.
+    /// The content that the disk has for this sector.
     durable: Vec<u8>,
-    /// Whether the next sync writes it.
+    /// Whether the next sync writes this sector to the disk.
     is_dirty: bool,
 }
 
@@ -63,7 +63,7 @@ impl PageCache {
         });
     }
 
-    /// No unsynced sector will reach the disk, as after a failed sync.
+    /// Keeps all sectors that are unsynced now from reaching the disk, as a failed sync does.
     pub(crate) fn discard(&mut self) {
         self.sectors
             .values_mut()
@@ -74,7 +74,7 @@ impl PageCache {
         self.sectors.retain(|(of, _), _| of != path);
     }
 
-    /// A file keeps its unsynced sectors under its new name.
+    /// Moves a file's unsynced sectors to its new name.
     pub(crate) fn rename(&mut self, from: &Path, to: &Path) {
         self.forget(to);
         for ((path, number), sector) in std::mem::take(&mut self.sectors) {
@@ -83,7 +83,8 @@ impl PageCache {
         }
     }
 
-    /// The power fails: files hold again what was on the disk.
+    /// Simulates a power failure. Each dirty sector randomly reaches the disk, gets its old content back, or
+    /// is filled with garbage. The other unsynced sectors get their old content back.
     pub(crate) fn lose_power(&mut self, rng: &mut impl RngExt) {
         self.synced = None;
         self.is_torn = true;
@@ -100,7 +101,8 @@ impl PageCache {
         }
     }
 
-    /// Whether a byte is of the last write, or was synced before it. `None` if nobody knows.
+    /// Returns `true` if the byte belongs to the last write, `false` if it was synced before that write, and
+    /// `None` if that is unknown.
     pub(crate) fn is_in_last_write(&self, file: &Path, byte: u64) -> Option<bool> {
         match &self.synced {
             Some((last, _)) if file < last => Some(false),
@@ -110,14 +112,14 @@ impl PageCache {
     }
 }
 
-/// Reads a file from outside: a failing disk refuses its own process only.
+/// Reads a file without injected faults, which apply only to the machine's own process.
 pub(crate) fn read(path: &Path, at: u64, bytes: u64) -> Vec<u8> {
     let mut content = vec![0; bytes as usize];
     FsContext::current(|context| context.fs.read_file(path, &mut content, at));
     content
 }
 
-/// Changes what is on the disk.
+/// Writes and syncs `bytes` without injected faults.
 pub(crate) fn write(path: &Path, at: u64, bytes: &[u8]) {
     FsContext::current(|context| {
         context.fs.write_file(path, at, bytes, context.now);
@@ -176,7 +178,8 @@ impl disk::File for File {
         self.file.metadata().map(metadata)
     }
 
-    /// The disk's own cache loses such writes as the page cache does.
+    /// Allows direct writes on machines that have them. They need no separate simulation, because the disk's
+    /// own cache loses them just as the page cache would.
     fn bypass_page_cache(&self, block_bytes: u64) -> bool {
         block_bytes.is_multiple_of(SECTOR_BYTES) && current(|machine| machine.has_direct_writes)
     }

@@ -1,4 +1,5 @@
-//! What a simulated process finds instead of the operating system. Each function asks the machine whose process runs.
+//! Replaces the operating system for a simulated process. Each function uses the machine whose process is
+//! running.
 
 use super::files::{File, metadata};
 use super::port::{Listener, Stream};
@@ -24,14 +25,15 @@ const SIZES: Sizes = Sizes {
     events_unwritten_max: Duration::MAX,
     // Records are small, so that a log often begins a segment, and removes one.
     segment_bytes_min: 16 << 10,
-    // A few keys take several pages.
+    // Pages are small, so that a few keys take several pages.
     transfer_page_bytes: 64,
-    // What a broken transfer has left is removed before the last look at the disks.
+    // The timeout is short, so that the leftovers of a broken transfer are removed before the final check of
+    // the disks.
     transfer_page_timeout: Duration::from_millis(500),
     removed_rows_max: 2,
-    // Some snapshots take several tables.
+    // Tables are small, so that some snapshots take several tables.
     staged_table_bytes: 512,
-    // It fills within a second or two if the tables take nothing.
+    // The memtable fills within a second or two if the tables accept no writes.
     memtable_bytes_max: 8 << 10,
     reclaim_after: Duration::from_secs(2),
 };
@@ -105,7 +107,7 @@ impl Platform for Simulated {
                 ..SIZES
             };
         }
-        // A disk's control reads the event log while the node writes it.
+        // A `DiskControl` reads the event log while the node writes it, so events must not be buffered.
         if current(|machine| machine.disk_control.is_some()) {
             return &Sizes {
                 events_unwritten_max: Duration::ZERO,
@@ -116,11 +118,11 @@ impl Platform for Simulated {
     }
 }
 
-/// The simulated file system lacks a few functions, or they have other errors.
+/// Adapts the simulated file system, which lacks a few functions and returns different errors from others.
 impl Disk for Simulated {
     fn open(&self, path: &Path, mode: Mode) -> io::Result<Box<dyn disk::File>> {
-        // The simulated file system confuses two files of one name until their directory is synced. A real one may sync
-        // that at any time.
+        // The simulated file system confuses two files of the same name until their directory is synced.
+        // Syncing it here is realistic, because a real file system may do so at any time.
         if mode != Mode::Read && current(|machine| machine.vacated.contains(path)) {
             sync_directory(path.parent().unwrap_or(path))?;
             current(|machine| machine.vacated.remove(path));
@@ -156,7 +158,7 @@ impl Disk for Simulated {
             });
             return Ok(());
         }
-        // The simulated file system leaves behind what is in a directory.
+        // The simulated file system would rename a directory without its content.
         fs::create_dir(to)?;
         for entry in fs::read_dir(from)? {
             let entry = entry?;
@@ -208,13 +210,14 @@ impl Disk for Simulated {
         Ok(current(|machine| machine.disk.conditions.free_bytes))
     }
 
-    /// A file grows by itself, so most of it need not take memory.
+    /// Limits preallocation to save memory. A simulated file grows on demand.
     fn preallocated(&self, bytes: u64) -> u64 {
         bytes.min(PREALLOCATED_BYTES_MAX)
     }
 
     fn open_tree(&self, dir: &Path) -> io::Result<Box<dyn Tree>> {
-        // The real tree has files, and a directory without any is not one of its own.
+        // Create a placeholder for the real tree's files, because a directory without files does not count as
+        // a tree's.
         let file = dir.join("tables");
         if !fs::exists(&file) {
             disk::directory::create(dir)?;
@@ -228,7 +231,7 @@ impl Disk for Simulated {
         MemoryTree::check(dir)
     }
 
-    /// All rows count as one table.
+    /// Reports all rows as one table.
     fn tables(&self, dir: &Path) -> io::Result<Vec<TableFile>> {
         Ok(vec![TableFile {
             manifest: dir.join("manifest"),
@@ -237,7 +240,7 @@ impl Disk for Simulated {
         }])
     }
 
-    /// The whole table has every block that other reads may find damaged.
+    /// Fails whenever any read could fail, because verifying the one table reads every block.
     fn verify_table(&self, _: &TableFile) -> io::Result<Option<Mismatch>> {
         current(|machine| {
             let conditions = machine.disk.conditions;

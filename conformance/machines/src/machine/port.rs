@@ -1,8 +1,8 @@
-//! The ports of servers.
+//! Translates the ports of servers.
 //!
-//! A killed process leaves connections behind that hold its port for a while. Linux gives the port to the next
-//! process all the same, the simulated network does not. So each process of a machine listens at ports of its own,
-//! and the network readdresses packets. What an earlier process has left then gets no answer.
+//! A killed process leaves connections behind that hold its port for a while. Linux still gives the port to
+//! the next process, but the simulated network does not. So each process of a machine listens on its own
+//! ports, and the network readdresses packets. The connections of an earlier process then get no answer.
 
 use super::told::Tap;
 use crate::machine::current;
@@ -11,12 +11,12 @@ use std::io;
 use std::net::SocketAddr;
 use turmoil_net::shim::tokio::net;
 
-/// Servers use ports below it.
+/// The public ports of servers are below this number.
 const SERVER_PORTS: u16 = 10;
-/// Where the ports of clients begin.
+/// The lowest port of a client.
 pub(crate) const CLIENT_PORTS: u16 = 49_152;
 
-/// The port of process `number` of a machine that others know as `port`.
+/// Translates the public `port` to the port on which the machine's process `number` really listens.
 pub(crate) fn own(port: u16, number: u16) -> u16 {
     let ranges = CLIENT_PORTS / SERVER_PORTS - 1;
     match port < SERVER_PORTS {
@@ -25,7 +25,7 @@ pub(crate) fn own(port: u16, number: u16) -> u16 {
     }
 }
 
-/// As what others know a port.
+/// Translates a process's own `port` to the public port that other machines use.
 pub(crate) fn public(port: u16) -> u16 {
     match port < CLIENT_PORTS {
         true => port % SERVER_PORTS,
@@ -43,7 +43,7 @@ impl Listener {
     }
 }
 
-/// What a port forwarder does while its server is down.
+/// Accepts connections and closes them at once, as a port forwarder does while its server is down.
 pub async fn accept_and_close(address: SocketAddr) {
     let listener = Listener::bind(address).await.expect("the server is down");
     loop {

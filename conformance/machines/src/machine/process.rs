@@ -9,24 +9,24 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::sync::Notify;
 use tokio::task::{JoinHandle, yield_now};
 
-/// A process: everything that runs on one machine, with a runtime of its own. Dropping it is `kill -9`: what it
-/// had given to the system stays there.
+/// A process: everything that runs on one machine, with its own runtime. Dropping it acts like `kill -9`: the
+/// writes that it has handed to the operating system survive.
 pub struct Process<T> {
     machine: Machine,
-    /// `None` once it has ended.
+    /// `None` once the process has ended.
     runtime: Option<Runtime>,
     main: Option<JoinHandle<T>>,
-    /// Notified whenever all its tasks wait.
+    /// Notified whenever all tasks of the process wait.
     idle: Arc<Notify>,
 }
 
 const RUNS: &str = "only `result` and `drop` end it";
 
 impl<T: Send + 'static> Process<T> {
-    /// Starts one. It does nothing before [`Process::run`].
+    /// Starts a process, which does nothing before [`Process::run`].
     ///
     /// # Errors
-    /// The operating system's.
+    /// Fails if the operating system cannot create the runtime.
     pub fn start(
         machine: &Machine,
         main: impl Future<Output = T> + Send + 'static,
@@ -51,8 +51,8 @@ impl<T: Send + 'static> Process<T> {
         })
     }
 
-    /// Runs it for so long on its own clock. With a `time` of zero, it runs until all its tasks wait. Returns whether it
-    /// has ended.
+    /// Runs the process for `time` on its own clock. With a `time` of zero, the process runs until all its
+    /// tasks wait. Returns whether it has ended.
     pub fn run(&self, time: Duration) -> bool {
         self.block_on(async {
             if time.is_zero() {
@@ -71,7 +71,7 @@ impl<T: Send + 'static> Process<T> {
         self.block_on(async { tokio::time::advance(time).await });
     }
 
-    /// Waits for what it returns; `None` if it panics.
+    /// Waits for the process to end, and returns its result. `None` if it panics.
     pub fn result(mut self) -> Option<T> {
         let main = self.main.take().expect(RUNS);
         self.block_on(main).ok()
@@ -85,12 +85,13 @@ impl<T: Send + 'static> Process<T> {
 
 impl<T> Drop for Process<T> {
     fn drop(&mut self) {
-        // From here on the dying process sees another disk: a killed one tidies nothing up.
+        // From here on the dying process sees another disk, because a killed process cleans nothing up.
         for tables in self.machine.0.state.lock().tables.values_mut() {
             let left = tables.lock().clone();
             *tables = Arc::new(Mutex::new(left));
         }
-        let (main, runtime) = (self.main.take(), self.runtime.take());
+        let main = self.main.take();
+        let runtime = self.runtime.take();
         self.machine.run_with(&empty_disk(0), || drop((main, runtime)));
         self.machine.0.state.lock().locks.clear();
     }

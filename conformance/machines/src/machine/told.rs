@@ -2,7 +2,8 @@
 //! power failure could make the node forget what a peer relies on. The model checks that order only for the
 //! log.
 //!
-//! Each sync of the data directory notes what the small files hold. Each connection to a peer is read as that peer reads it.
+//! To check this, each sync of the data directory records what the bootstrap and version files hold, and each
+//! connection to a peer is decoded as that peer would decode it.
 
 use crate::machine::current;
 use katakv_codec::decode;
@@ -19,16 +20,17 @@ use std::task::{Context, Poll, ready};
 use tokio::io::AsyncWrite;
 use turmoil_fs::FsContext;
 
-/// What the small files of a disk have held durably.
+/// What the bootstrap and version files of a disk have held durably.
 #[derive(Default)]
 pub(crate) struct Stored {
-    /// Also earlier ones, because an introduction may wait in a queue while the next origin is written.
+    /// Every origin that was synced. Earlier ones count too, because an introduction may wait in a queue
+    /// while the next origin is written.
     origins: Vec<Origin>,
     version: Option<WireVersion>,
-    /// What the node has told although the disk lacked it.
+    /// Describes what the node has told a peer although the disk lacked it.
     pub(crate) told_too_early: Option<String>,
     last_told: Option<Origin>,
-    /// Whether the node has told another origin than before.
+    /// Whether the node has sent an origin that differs from the one it sent before.
     pub(crate) has_told_news: bool,
 }
 
@@ -56,9 +58,10 @@ impl Stored {
     }
 }
 
-/// The running process has synced its data directory `dir`.
+/// Records what the bootstrap and version files hold, after the running process has synced its data directory
+/// `dir`.
 pub(crate) fn note_sync(dir: &Path) {
-    // A failing disk refuses only its own process.
+    // Read without injected faults, which apply only to the machine's own process.
     let failures = FsContext::current(|context| std::mem::take(&mut context.fs.io_error_probability));
     let origin = bootstrap_file::read(dir).ok().flatten();
     let upgrade = version_file::read(dir).ok();
@@ -71,7 +74,7 @@ pub(crate) fn note_sync(dir: &Path) {
     });
 }
 
-/// How far a connection has come.
+/// How far the handshake of a connection has progressed.
 #[derive(Clone, Copy)]
 enum Stage {
     Opened,
@@ -82,7 +85,7 @@ enum Stage {
     Other,
 }
 
-/// The writing half of a connection, which checks what passes.
+/// The writing half of a connection. It checks the frames that pass through it.
 pub(crate) struct Tap {
     writer: WriteHalf,
     stage: Stage,

@@ -76,12 +76,13 @@ impl Version for MemoryVersion {
         Ok(self.0.get(key).cloned())
     }
 
-    /// It finds one row after the other, so a reader that needs few of them is quick.
+    /// Looks up the rows lazily, so that a reader that needs only a few is quick.
     fn range(&self, from: Bound<Vec<u8>>, end: Vec<u8>) -> Rows {
         if let Err(damage) = machine::current(|machine| machine.disk.check_read(&mut machine.rng)) {
             return Box::new(iter::once(Err(damage)));
         }
-        let (rows, mut from) = (Arc::clone(&self.0), from.map(Slice::from));
+        let rows = Arc::clone(&self.0);
+        let mut from = from.map(Slice::from);
         Box::new(iter::from_fn(move || {
             let (key, row) = rows.range((from.clone(), Bound::Unbounded)).next()?;
             from = Bound::Excluded(key.clone());
@@ -106,7 +107,7 @@ impl Version for MemoryVersion {
         false
     }
 
-    /// So a rewrite and a snapshot seem free, and the node never avoids them.
+    /// Reports a size of zero, so that rewrites and snapshots seem free and the node never avoids them.
     fn bytes(&self) -> u64 {
         0
     }
