@@ -3,7 +3,8 @@
 use katakv_core::NodeId;
 use std::ops::{Index, IndexMut};
 
-/// Which nodes hold a partition shows only as the recording goes on. One that has no value yet has the default.
+/// A map from node to value that grows on demand, because the nodes of a partition become known only as the
+/// recording goes on. A node that has no value yet has the default.
 #[derive(Debug, Default)]
 pub struct ByNode<T> {
     values: Vec<T>,

@@ -31,7 +31,8 @@ pub enum EventError {
     NotInFlight { synced: u32, in_flight: usize },
     #[error("the protocol fails an assertion: the input cannot follow what came before it")]
     Assertion,
-    /// An effect that the protocol did not ask for, or another one than it asked for.
+    /// The node executed an effect that the protocol did not ask for, or that differs from the one it asked
+    /// for.
     #[error("it {did}; expected was {}", expected.as_deref().unwrap_or("nothing of this kind"))]
     Unexpected { did: String, expected: Option<String> },
     #[error("it did not execute {0}")]
@@ -40,7 +41,7 @@ pub enum EventError {
         "it received a message that its peer never sent. If the peer has started once more, that event log is missing"
     )]
     NeverSent,
-    /// The peer sent it only as a consequence of receiving it.
+    /// The peer sent the message only after events that depend on its receipt.
     #[error("it received a message that its peer sent only later")]
     SentLater,
     #[error(transparent)]

@@ -1,7 +1,7 @@
-//! The steps that have led to an event: the last ones of its partition.
+//! Extracts the steps that have led to an event, which are the last steps of its partition.
 //!
-//! The recording is validated twice. The first time finds the partition and counts its steps. The second time keeps
-//! copies of the replicas, and only for the steps that are shown.
+//! The recording is replayed more than once. One pass finds the partition and counts its steps. The next pass
+//! copies the replicas, but only for the steps that are shown.
 
 use super::replica::ModelNode;
 use super::{KnownFaults, Rejection, ValidateError, validate_watched};
@@ -16,10 +16,10 @@ use std::fmt;
 use std::path::Path;
 use std::str::FromStr;
 
-/// An event: `52528`, `n1:52528`, or `n1-00000002:52528`.
+/// The position of an event in a recording: `52528`, `n1:52528`, or `n1-00000002:52528`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Place {
-    /// How the name of its file begins.
+    /// A prefix of the name of the event's file.
     file: String,
     event: usize,
 }
@@ -63,20 +63,20 @@ impl fmt::Display for Place {
     }
 }
 
-/// Which steps are shown. By default, all of the event's partition.
+/// Which steps are shown. By default, all steps of the event's partition.
 pub struct Selection {
     pub partition: Option<Partition>,
     pub key: Option<String>,
 }
 
-/// Reads `7` or `p7`.
+/// Parses a partition, written as `7` or `p7`.
 pub fn partition(text: &str) -> Result<Partition, String> {
     let number = text.strip_prefix('p').unwrap_or(text).parse().ok();
     let found = Partition::all().find(|partition| Some(partition.0) == number);
     found.ok_or_else(|| format!("the partitions are p0 to p{}", PARTITIONS - 1))
 }
 
-/// The answer to a request is looked for in so many steps after it.
+/// How many steps after a request are searched for its answer.
 const ANSWERED_WITHIN: usize = 32;
 
 /// Whether the input is a request for `key`, or replicates a change of it.
@@ -124,27 +124,30 @@ fn keep_story_of(key: &str, steps: &mut Vec<RecordedStep>) {
     });
 }
 
-/// Looks on while a recording is validated. The default one waits for nothing.
+/// Observes the validation of a recording, to count and keep the steps of an excerpt. The default value looks
+/// for no event and keeps nothing.
 #[derive(Default)]
 pub(super) struct Watch {
     until: Option<Place>,
-    /// Once it has come: the event in full.
+    /// The full position of the event `until`, once the replay has reached it.
     found: Option<Place>,
     is_over: bool,
-    /// What the latest event was about.
+    /// The partition of the latest event.
     partition: Option<Partition>,
     steps: [usize; PARTITIONS as usize],
-    /// The steps of this partition are kept, after so many.
+    /// The partition whose steps are kept, and how many of its first steps are skipped.
     keeps: Option<(Partition, usize)>,
     kept: Vec<RecordedStep>,
-    /// Only steps count that may belong to the story of this key.
+    /// If set, only the steps that may concern this key are counted.
     key: Option<String>,
-    /// How many more steps may have an answer. `None` until a step has named the key.
+    /// How many more steps may contain the answer to a request for the key. `None` until a step has named the
+    /// key.
     awaited: Option<usize>,
 }
 
 impl Watch {
-    /// This event comes next at its node, which may have to wait for it.
+    /// Notes that this event is the next one of its node. The node may still have to wait before it is
+    /// replayed.
     pub fn sees(&mut self, file: &Path, event: usize) {
         if self.found.is_none() && self.until.as_ref().is_some_and(|until| until.is(file, event)) {
             self.found = Some(Place::of(file, event));
@@ -157,7 +160,7 @@ impl Watch {
         }
     }
 
-    /// All events of the file are replayed, up to this one.
+    /// Notes that all events of the file are replayed, up to and including this one.
     pub fn has_passed(&mut self, file: &Path, event: usize) {
         self.is_over |= self.found.as_ref().is_some_and(|found| found.is(file, event));
     }
@@ -208,13 +211,14 @@ impl Watch {
     }
 }
 
-/// A copy of the replica without its keys, which no picture shows.
+/// Returns a copy of the replica without its keys, which no diagram shows.
 pub(super) fn without_data(node: &ModelNode) -> MemNode {
     let store = MemStore::new(node.applied(), StoreData::default(), Vec::new());
     node.to_mem(store, SnapshotData::clone)
 }
 
-/// The last `steps` steps up to the event `at`, or up to the one that is wrong. A selection needs neither.
+/// Returns the last `steps` steps up to the event `at`, or else up to the first invalid event. If there is
+/// neither, `selection` must name a key or a partition, and the excerpt ends with the recording.
 pub fn excerpt(
     dir: &Path,
     at: Option<Place>,

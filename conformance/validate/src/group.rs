@@ -17,17 +17,18 @@ use katakv_node::event_log::Checksum;
 
 #[derive(Default)]
 pub struct Group {
-    /// The nodes with which the partition has begun. Known once one of them has started.
+    /// The partition's first members, which are known once one of them has started.
     initial_members: Option<Members>,
-    /// The nodes to which it has come later. After the loss of a disk, such a node begins without it.
+    /// Whether each node got its replica later. After the loss of its disk, such a node starts without the
+    /// partition.
     came_later: ByNode<bool>,
     replicas: Replicas,
     /// The last state of replicas whose process has ended.
     ended: ByNode<Option<ReplayedReplica>>,
-    /// Replicas that cannot be followed until they restart: they have installed a snapshot of unknown
-    /// content.
+    /// Whether each replica has installed a snapshot of unknown content. Such a replica cannot be replayed
+    /// until it restarts.
     untracked: ByNode<bool>,
-    /// What each replica had promised before its last restart. `None` if nobody can say that.
+    /// What each replica had promised before its last restart. `None` if that is unknown.
     kept: ByNode<Option<KeptPromises>>,
     pub properties: PropertyChecks,
     pub transitions: TransitionCounts,
@@ -38,7 +39,8 @@ pub struct Group {
 const NOT_RESTARTED: EventError = EventError::OutOfPlace("a replica that has not restarted yet");
 
 impl Group {
-    /// The process of `id` has ended, and another one starts: perhaps with an earlier copy of its disk.
+    /// Notes that the process of `id` has ended and another one starts. With `may_be_restored`, the new one
+    /// may have an earlier copy of the disk.
     pub fn process_ended(&mut self, id: NodeId, may_be_restored: bool) {
         if self.replicas.get(id).is_none() && self.ended[id].is_none() && !self.untracked[id] {
             return;
@@ -50,8 +52,8 @@ impl Group {
         }
     }
 
-    /// The replica of a node has restarted as it was recorded. With `gap`, its last moments before that are
-    /// not recorded.
+    /// Checks that a replica may have restarted in the `recorded` state, and continues from that state. `gap`
+    /// says that its last events before the restart are not recorded.
     pub fn restart(&mut self, recorded: &RecordedNode, gap: bool) -> Result<Restart, EventError> {
         let id = recorded.id();
         if self.replicas.get(id).is_some() {
@@ -74,7 +76,8 @@ impl Group {
                 (replica, restart)
             }
         };
-        let (node, is_original) = (&replica.node, recorded.membership() == Membership::Original);
+        let node = &replica.node;
+        let is_original = recorded.membership() == Membership::Original;
         // A node that has joined later is initialized under the placement of that time.
         let is_initial_member = is_original && !node.is_new() && !replica.has_moved && !self.came_later[id];
         if is_initial_member && *self.initial_members.get_or_insert(node.members()) != node.members() {
@@ -94,7 +97,7 @@ impl Group {
         Ok(restart)
     }
 
-    /// The partition has come to a running node, which has nothing of it.
+    /// Adds the empty replica that a running node has created for this partition.
     pub fn add(&mut self, recorded: &RecordedNode) -> Result<(), EventError> {
         let id = recorded.id();
         if self.ended[id].is_some() {
@@ -107,7 +110,7 @@ impl Group {
         }
     }
 
-    /// What a snapshot as of `at` holds: what any replica held that has applied this entry.
+    /// Returns the content of a snapshot as of `at`, taken from any replica that has applied this entry.
     fn data_at(&self, at: EntryId) -> Option<StoreData> {
         let replicas = self
             .replicas
@@ -120,7 +123,7 @@ impl Group {
         with_entry.find_map(|replica| Some(replica.node.store().as_of(at)?.contents().clone()))
     }
 
-    /// Gives the replica of `id` an input that it does not refuse.
+    /// Replays an input that the replica of `id` does not refuse, and checks the properties.
     pub fn input(&mut self, id: NodeId, mutant: Option<&DynRules>, input: Input) -> Result<(), EventError> {
         let installs = self.replica(id)?.installs_snapshot(&input);
         if let Some((last, name)) = installs.map(|snapshot| (snapshot.last(), snapshot.state.clone())) {
@@ -156,7 +159,7 @@ impl Group {
             effects,
             replicas: &self.replicas,
         })?;
-        // A mutant is to break a guarantee, as in the model.
+        // Skip the refinement check for a mutant, which must be caught by a guarantee, as in the model.
         if mutant.is_none() {
             self.properties.refines(checked)?;
         }
@@ -164,7 +167,7 @@ impl Group {
         Ok(())
     }
 
-    /// What `id` is asked, as far as its answer can be checked.
+    /// Notes what is needed to check the reply of `id` to the request `body`.
     pub fn asked(&self, id: NodeId, body: &RequestBody) -> Asked {
         match self.replicas.get(id) {
             Some(replica) => self.properties.asked(&replica.node, body),
@@ -172,7 +175,7 @@ impl Group {
         }
     }
 
-    /// `id` has answered a client.
+    /// Checks a reply that `id` has sent to a client.
     pub fn replied(
         &mut self,
         id: NodeId,
@@ -200,8 +203,8 @@ impl Group {
             .is_none_or(|kept| kept.allow(to, message))
     }
 
-    /// `to` receives a message of `from` that no event log has. If `from` has restarted since, its disk shows what it
-    /// had promised.
+    /// Notes that `to` receives a message from `from` that no event log has. The sender may then have done
+    /// more than is recorded, unless it has restarted since and its disk shows what it had promised.
     pub fn mark_incomplete(&mut self, from: NodeId, to: NodeId, has_restarted: bool) {
         self.replicas.incomplete[from] |= !has_restarted || self.kept[from].is_none();
         self.properties.received_unrecorded(to);
@@ -214,7 +217,7 @@ impl Group {
         self.replicas.replicas[id].as_mut().ok_or(NOT_RESTARTED)
     }
 
-    /// The replica of `id` must have restarted with its node, and have executed every effect by now.
+    /// Checks that the replica of `id` has restarted with its node, and has executed every effect.
     pub fn all_done(&mut self, id: NodeId) -> Result<(), EventError> {
         if self.ended[id].is_some() {
             if !self.came_later[id] {

@@ -1,7 +1,8 @@
-//! Processes to model: what real nodes have recorded is replayed through the protocol, and checked.
+//! Validates real nodes against the model: replays what they have recorded through the protocol, and checks
+//! it.
 //!
-//! Nothing is searched. A node's event log has every input, in order, and checksums of what the node then
-//! did. The protocol's `step` says what it should have done. One pass does it all:
+//! This needs no search. A node's event log has every input, in order, and checksums of what the node then
+//! did. The protocol's `step` says what the node should have done. All checks run in one pass:
 //!
 //! | file | what it does |
 //! |---|---|
@@ -14,11 +15,12 @@
 //! | `excerpt` | the steps that have led to an event |
 //! | `error`, `report` | what is wrong with an event; what a valid recording has shown |
 //!
-//! **Order.** The event logs have no common clock. A node waits until its peer has sent what it receives
-//! next. This gives one order in which everything could have happened.
+//! **Order.** The event logs have no common clock. The replay of a node waits until the peer has sent the
+//! message that the node receives next. This gives one order in which everything could have happened.
 //!
-//! **Gaps.** After `kill -9` the last moments are missing from an event log. A message that only such a gap
-//! can have sent is accepted, and counted. If it promises something, its sender must have restarted with that promise.
+//! **Gaps.** After `kill -9`, the last events are missing from an event log. That is a *gap*. A message that
+//! can only have been sent during a gap is accepted, and counted. If the message promises something, its
+//! sender must have restarted with that promise.
 
 #![allow(missing_docs, reason = "a test suite: most names say it all")]
 
@@ -50,13 +52,13 @@ use recording::network::{Envelope, RecordedNetwork};
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-/// The first event that is wrong.
+/// The first invalid event of a recording.
 #[derive(Debug, thiserror::Error)]
 #[error("{node}, {}, event {event}: {error}", file.display())]
 pub struct Rejection {
     pub node: NodeId,
     pub file: PathBuf,
-    /// Which event of the file, counted from 0.
+    /// The number of the event in the file, counted from 0.
     pub event: usize,
     pub error: EventError,
 }
@@ -74,25 +76,27 @@ pub enum ValidateError {
 /// What is known to be wrong with the recorded nodes.
 #[derive(Clone, Copy, Default)]
 pub struct KnownFaults<'a> {
-    /// They run this mutant of the model. The replay does, too, so only a property can show what is wrong.
+    /// The mutant that the nodes run. The replay runs it too, so only a property can reveal the bug.
     pub mutant: Option<&'a DynRules>,
-    /// These nodes may have started with an earlier copy of their disk. What they lack is excused until they find out.
+    /// The nodes that may have started with an earlier copy of their disk. Their missing data is excused
+    /// until they detect the rollback.
     pub restored: &'a [NodeId],
 }
 
-/// What all nodes share.
+/// The state that the replays of all nodes share.
 struct Cluster<'a> {
     dir: &'a Path,
     known_faults: KnownFaults<'a>,
-    /// Known once a node has started.
+    /// The cluster's id, which is known once a node has started.
     id: Option<ClusterId>,
     /// How many nodes have recorded.
     nodes: usize,
-    /// What was sent so far.
+    /// The messages that were sent so far in the replay.
     network: RecordedNetwork,
-    /// Every message that any event log has. Read only if a node waits in vain.
+    /// Every message that any event log has. It is read only if a node waits for a message that has not been
+    /// sent.
     all_sent: Option<RecordedNetwork>,
-    /// One for each partition.
+    /// The replicas of each partition.
     groups: Vec<Group>,
     report: Report,
     watch: &'a mut Watch,
@@ -113,7 +117,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Whether an event log says that the message was sent, at whatever time.
+    /// Whether any event log says that the message was sent, even later than the replay has come.
     fn is_recorded(&mut self, envelope: &Envelope) -> Result<bool, EventLogError> {
         if self.all_sent.is_none() {
             self.all_sent = Some(recording::network::read_all(self.dir, self.nodes)?);
@@ -127,7 +131,7 @@ impl<'a> Cluster<'a> {
         group.ok_or(EventError::OutOfPlace("there is no such partition"))
     }
 
-    /// Checks each group, until one is wrong.
+    /// Runs `check` on each group, and stops at the first error.
     fn each_group(
         &mut self,
         mut check: impl FnMut(&mut Group) -> Result<(), EventError>,
@@ -142,7 +146,8 @@ pub fn validate(dir: &Path) -> Result<Report, ValidateError> {
     validate_with(dir, KnownFaults::default())
 }
 
-/// The error for a directory without event logs. Before 0.1.0 they had other names, and one of those says its version.
+/// Returns the error for a directory without event logs. Event logs had other names before 0.1.0, so if the
+/// directory has such a file, the error names its version.
 fn nothing_recorded(dir: &Path) -> ValidateError {
     match EventLogReader::open(&dir.join("n0-00000001.tap")) {
         Err(error @ EventLogError::UnknownVersion { .. }) => error.into(),
@@ -188,13 +193,15 @@ fn validate_watched(
             }
             lost.extend((!cluster.is_recorded(envelope)?).then_some(*envelope));
         }
-        // How many events ago its sender had a gap in which it may have sent this.
+        // How many events ago the sender of an awaited message had a gap in which it may have sent that
+        // message.
         let since_gap = |(position, envelope): &(usize, Envelope)| {
-            let (from, to) = (envelope.from, envelope.to);
+            let from = envelope.from;
+            let to = envelope.to;
             let since = nodes.get(usize::from(from.0))?.unrecorded_since()?;
             let group = cluster.groups.get(usize::from(envelope.partition.0))?;
             let message = nodes[*position].next_message()?;
-            // Once the sender has restarted, what it had promised in the gap is known.
+            // Once the sender has restarted, its disk shows what it may have promised during the gap.
             (since == 0 || group.may_have_sent(from, to, message)).then_some(since)
         };
         let may_be_lost = |awaited: &&(usize, Envelope)| since_gap(awaited).is_some();
@@ -207,8 +214,9 @@ fn validate_watched(
             cluster.report.gaps += 1;
             continue;
         }
-        // A message from a gap may have been sent again later. Most likely it was the latest gap: another
-        // choice would let the receiver run ahead of what is still to come.
+        // A message from a gap may also have been sent again later. Assume that it came from the latest gap,
+        // which is most likely. Another choice would let the receiver run ahead of events that are still to
+        // be replayed.
         let from_latest_gap = || {
             let may_be_lost = waiting.iter().filter(may_be_lost);
             may_be_lost.min_by_key(|awaited| since_gap(awaited))

@@ -18,27 +18,30 @@ use std::rc::Rc;
 pub struct NodeReplay {
     pub id: NodeId,
     pub reader: EventReader,
-    /// The file and the number of the event that is replayed.
+    /// The file and the number of the event that is being replayed.
     position: (Rc<Path>, usize),
-    /// What clients have asked, until it is answered.
+    /// The client requests that the node has not answered yet.
     asked: HashMap<RequestId, (Partition, Asked)>,
-    /// The message that it receives next, and that nobody has sent yet.
+    /// The message that the node receives next, if nobody has sent it yet.
     pub waits_for: Option<Envelope>,
-    /// Whether it may receive that message all the same.
+    /// Whether the node may receive its next message although nobody has sent it.
     pub accepts_next: bool,
-    /// Whether it has received its last message so.
+    /// Whether the last event was let through by `accepts_next`.
     accepted_last: bool,
-    /// All events before a gap are replayed.
+    /// Whether the replay has reached a gap in the node's event log.
     pub at_gap: bool,
-    /// Whether there was a gap since the last start, and right before it.
+    /// Whether there was a gap since the node's last start. The next field says whether there was one right
+    /// before that start.
     gap_since_start: bool,
     gap_before_start: bool,
-    /// How many events there were before the last gap. 0 also if it had run before the recording began.
+    /// How many events there were before the last gap. Also 0 if the node had run before the recording began.
     events_at_last_gap: Option<usize>,
     has_started: bool,
-    /// The node's run before this start is recorded to its end, so it comes back with no other replicas.
+    /// Whether the node's previous run is recorded to its end, so that it must restart with no other
+    /// replicas.
     knows_all_replicas: bool,
-    /// It has executed effects since, so all replicas that it had are recovered.
+    /// Whether the node has executed effects since its start, which means that it has recovered all its
+    /// replicas.
     is_running: bool,
     /// How the first replica of this start has restarted.
     restart: Option<Restart>,
@@ -68,8 +71,8 @@ impl NodeReplay {
         })
     }
 
-    /// Replays events until a message is missing, a gap is reached, or nothing is left. Returns whether there
-    /// were any.
+    /// Replays events until a message is missing, a gap is reached, or nothing is left. Returns whether it
+    /// has replayed any event.
     pub fn run(&mut self, cluster: &mut Cluster<'_>) -> Result<bool, Box<Rejection>> {
         let mut has_moved = false;
         while self.replay_next(cluster).map_err(|error| self.rejection(error))? {
@@ -104,7 +107,7 @@ impl NodeReplay {
                     self.waits_for = Some(envelope);
                     return Ok(false);
                 }
-                // It may be from anybody.
+                // The replica refuses this message, and no event log has it, so anybody may have sent it.
                 self.accepts_next = true;
             }
         }
@@ -208,11 +211,12 @@ impl NodeReplay {
         Ok(())
     }
 
-    /// A disk is lost in every partition, or in none. A rollback is another matter: it may take a learner without entries back to
-    /// an earlier rebuild id in one partition alone, which looks like a rebuild there.
+    /// Checks that the node has lost its disk in every partition or in none. A node with a rolled-back disk
+    /// is exempt: the rollback may take an empty learner back to an earlier rebuild id in just one partition,
+    /// which looks like a rebuild there.
     fn restarted(&mut self, restart: Restart, cluster: &mut Cluster<'_>) -> Result<(), EventError> {
         if restart == Restart::FirstRecorded {
-            // Nothing shows what became of its disk.
+            // The recording does not show what happened to the node's disk before.
             self.events_at_last_gap.get_or_insert(0);
             return Ok(());
         }
@@ -241,7 +245,7 @@ impl NodeReplay {
         let group = cluster.group(partition)?;
         if let Input::Requests(requests) = &input {
             for request in requests {
-                // A deferred request is an input again later. It began when it came first.
+                // A deferred request is an input again later, but it began when it first arrived.
                 let asked = || (partition, group.asked(self.id, &request.body));
                 self.asked.entry(request.id).or_insert_with(asked);
             }
@@ -254,7 +258,8 @@ impl NodeReplay {
             let is_refused = self.take_refusal()?;
             return match (error, &input) {
                 (EventError::Untracked, _) => Err(EventError::Untracked),
-                // One that no event log has may be from anybody.
+                // Refusing a peer's message is a violation. A message that no event log has may be from
+                // anybody.
                 (_, Input::Receive { from, .. }) if is_refused && !self.accepted_last => {
                     Ok(group.properties.refused(self.id, *from)?)
                 }
@@ -309,7 +314,7 @@ impl NodeReplay {
         self.events_at_last_gap = Some(self.reader.events());
     }
 
-    /// The message that it receives next.
+    /// The message that the node receives next, if its next event is one.
     pub fn next_message(&self) -> Option<&Message> {
         match self.reader.peek()? {
             Event::Input {
@@ -320,7 +325,8 @@ impl NodeReplay {
         }
     }
 
-    /// How many events ago it may last have sent a message that is not recorded. `None` if all are recorded.
+    /// How many events ago the node may last have sent a message that is not recorded. `None` if all its
+    /// messages are recorded.
     pub fn unrecorded_since(&self) -> Option<usize> {
         if self.at_gap || (self.reader.is_over() && self.reader.end != Some(End::Stopped)) {
             return Some(0);

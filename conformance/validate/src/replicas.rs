@@ -7,9 +7,9 @@ use katakv_core::{EntryId, NodeId};
 #[derive(Default)]
 pub struct Replicas {
     pub replicas: ByNode<Option<ReplayedReplica>>,
-    /// Those who may have done more than is recorded, until they restart.
+    /// Whether each replica may have done more than is recorded. This lasts until the replica restarts.
     pub incomplete: ByNode<bool>,
-    /// Those whose disk may be an earlier copy, until they find out.
+    /// Whether each replica's disk may be an earlier copy. This lasts until the replica finds out.
     pub restored: ByNode<bool>,
 }
 
@@ -22,7 +22,7 @@ impl Replicas {
         self.replicas.values().flatten().map(|replica| &replica.node)
     }
 
-    /// On how many voters' disks the entry is.
+    /// How many voters count as having the entry on their disks.
     pub fn copies(&self, at: EntryId) -> usize {
         self.replicas
             .iter()
@@ -30,7 +30,8 @@ impl Replicas {
             .count()
     }
 
-    /// An incomplete replica counts, since it may have it, and one whose disk has gone back, since it may have had it.
+    /// Whether the replica counts as having the entry on its disk. An incomplete replica counts because it
+    /// may have the entry, and a restored replica because it may have had it.
     pub fn has_copy(&self, id: NodeId, at: EntryId) -> bool {
         let has_it =
             |replica: &ReplayedReplica| replica.node.membership().is_voter() && replica.has_durably(at);

@@ -22,10 +22,9 @@ pub struct Report {
     pub rebuilds: usize,
     /// How many snapshots replicas have installed.
     pub snapshots: usize,
-    /// Events of a replica that could not be followed: it had installed a snapshot, and a gap hides what was
-    /// in it.
+    /// How many events were skipped because their replica had installed a snapshot whose content a gap hides.
     pub skipped: usize,
-    /// How many messages only a gap can have sent.
+    /// How many messages can only have been sent during a gap.
     pub unrecorded: usize,
     pub event_logs: Vec<EventLog>,
     /// How often each property was checked.
@@ -47,7 +46,7 @@ impl Report {
         self.checked.get(refinement::NAME).copied().unwrap_or_default()
     }
 
-    /// How many of the inputs and restarts that were replayed were not checked against it.
+    /// How many of the replayed inputs and restarts were not checked against the proved protocol.
     pub fn unchecked(&self) -> u64 {
         self.transitions.total().saturating_sub(self.refined())
     }

@@ -1,8 +1,9 @@
 //! Which edges of the model the steps of real clusters have visited.
 //!
-//! A scope has few epochs, writes and messages, a cluster in production has had many. So none of its states
-//! is a state of a scope. Both are mapped to [kinds of transitions](transition). An edge counts as seen if
-//! production made a step of its kind. That says less than having been in its state.
+//! A scope has few epochs, writes and messages, but a cluster in production has had many. So no state of such
+//! a cluster is a state of a scope. Instead, the steps of both are mapped to [kinds of
+//! transitions](transition). An edge counts as seen if production took a step of its kind. That is weaker
+//! evidence than having visited the edge's state.
 
 pub mod transition;
 
@@ -54,7 +55,7 @@ impl TransitionCounts {
         self.0.keys().any(|kind| !known.0.contains_key(kind))
     }
 
-    /// Every edge of the scopes' state graphs.
+    /// Counts every edge of the scopes' state graphs.
     pub fn of_scopes(scopes: &[Scope]) -> TransitionCounts {
         let mut counts = TransitionCounts::default();
         for scope in scopes {
@@ -72,16 +73,16 @@ impl TransitionCounts {
     }
 }
 
-/// One class of edges.
+/// The coverage of one class of edges.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Row {
     pub class: String,
     pub in_model: u64,
-    /// How many of them `replay` takes on real nodes.
+    /// How many of the edges `replay` takes on real nodes.
     pub replayed: u64,
-    /// How many of them are of a kind that production has seen.
+    /// How many of the edges are of a kind that production has seen.
     pub in_production: u64,
-    /// How many kinds they have, and how many of these production has seen.
+    /// How many kinds the edges have. The next field counts those that production has seen.
     pub kinds: u64,
     pub kinds_in_production: u64,
     /// How many steps production took. Some are of kinds that the scopes do not have.

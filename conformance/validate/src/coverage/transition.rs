@@ -1,8 +1,8 @@
-//! Kinds of transitions: what a replica was, what it was given, what it did, and what it then was.
+//! Kinds of transitions: a replica's role before a step, its input, its effects, and its role afterwards.
 //!
-//! Only variants count, not their content. Epochs, indexes and rounds grow with time. Without them, a step of
-//! a cluster that has run for months and one of a small scope are of the same kind if they are the same
-//! decision.
+//! Only enum variants count, not their content, because epochs, indexes and rounds grow with time. So a step
+//! of a cluster that has run for months and a step of a small scope are of the same kind if they make the
+//! same decision.
 
 use katakv_core::MembershipChange;
 use katakv_core::{
@@ -40,7 +40,7 @@ impl ReplicaRole {
     }
 }
 
-/// What a step may change of a replica.
+/// The parts of a replica's state that are compared before and after a step.
 #[derive(Clone, Copy, Debug)]
 pub struct ReplicaStatus {
     role: ReplicaRole,
@@ -139,7 +139,7 @@ impl Cause {
         }
     }
 
-    /// A step of the model that is not an input.
+    /// The cause of a model step that is not an input: a crash or a lost disk.
     pub fn of_crash(action: &Action) -> Cause {
         match action {
             Action::Crash { keep, of, store, .. } => {
@@ -150,7 +150,7 @@ impl Cause {
     }
 }
 
-/// A hash: nothing else is asked than whether two transitions are of the same kind.
+/// The kind of a transition. A hash suffices, because kinds are only compared for equality.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TransitionKind(u64);
 

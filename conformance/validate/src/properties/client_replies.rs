@@ -1,4 +1,4 @@
-//! Replies to clients.
+//! Checks the replies to clients.
 
 use super::{MAJORITY, PropertyChecks, StepTaken};
 use crate::property_list::{BrokenProperty, CheckCounts, Property};
@@ -6,14 +6,14 @@ use crate::replica::ReplayedReplica;
 use crate::replicas::Replicas;
 use katakv_core::{AckLevel, Effect, EntryId, Fate, Index, Log, REPLICAS, Reply, RequestBody};
 
-/// What a client has asked, as far as the reply can be checked.
+/// The parts of a client's request that are needed to check the reply.
 #[derive(Clone, Copy, Debug)]
 pub enum Asked {
     Write {
         level: AckLevel,
         /// Client and sequence number of an idempotent write.
         write_id: Option<(EntryId, u64)>,
-        /// The place in the log that the write must come after.
+        /// The log index that the write must come after.
         after: Option<Index>,
     },
     AwaitLevel(AckLevel),
@@ -26,10 +26,11 @@ pub enum Asked {
 }
 
 impl Asked {
-    /// `begins` returns the place that an operation must come after if it begins now.
+    /// Classifies a request. `begins` returns the log index that an operation must come after if it begins
+    /// now.
     pub fn of(body: &RequestBody, begins: impl FnOnce() -> Option<Index>) -> Asked {
         match body {
-            // It may have been executed before this attempt began.
+            // An idempotent write may have been executed before this attempt began.
             RequestBody::Idempotent { level, write } => Asked::Write {
                 level: *level,
                 write_id: Some((write.write_id.client, write.write_id.seq)),
@@ -51,7 +52,7 @@ impl Asked {
 }
 
 impl PropertyChecks {
-    /// A replica has answered a client.
+    /// Checks a reply that `replica` has sent to a client.
     pub fn replied(
         &mut self,
         replica: &ReplayedReplica,
@@ -59,7 +60,8 @@ impl PropertyChecks {
         asked: Asked,
         reply: &Reply,
     ) -> Result<(), BrokenProperty> {
-        let (history, checks) = (&self.history, &mut self.checks);
+        let history = &self.history;
+        let checks = &mut self.checks;
         match (asked, reply) {
             (
                 Asked::Write {
@@ -70,7 +72,7 @@ impl PropertyChecks {
                 Reply::Written { at, outcome, copies },
             ) => {
                 match level {
-                    // It changed nothing, so no copy is promised.
+                    // The write changed nothing, so the reply promises no copy.
                     _ if !outcome.is_done() => {}
                     AckLevel::Leader => self.acknowledged_by_leader(replica, replicas, *at)?,
                     AckLevel::Quorum | AckLevel::All => {
@@ -106,7 +108,7 @@ impl PropertyChecks {
                     Asked::Session(_) => Property::NoSilentLoss,
                     _ => Property::LevelStatusCorrect,
                 };
-                // Those after it are not committed, either.
+                // If the first entry of the range is not committed, the later ones are not either.
                 let is_committed = history.has(EntryId::new(range.epoch, range.first));
                 checks.require(property, !is_committed, || {
                     format!("{range} is reported as lost, and is committed")
@@ -138,14 +140,14 @@ impl PropertyChecks {
         }
     }
 
-    /// A write is acknowledged at level `leader`.
+    /// Checks the acknowledgement of a write at level `leader`.
     fn acknowledged_by_leader(
         &mut self,
         leader: &ReplayedReplica,
         replicas: &Replicas,
         at: EntryId,
     ) -> Result<(), BrokenProperty> {
-        // It is also safe on a majority of other disks, if the leader's own disk is behind.
+        // If the leader's own disk is behind, a majority of other disks also makes the write safe.
         let is_durable = leader.has_durably(at) || replicas.copies(at) >= MAJORITY;
         self.checks.require(Property::LeaderAcksDurable, is_durable, || {
             format!(
@@ -157,8 +159,8 @@ impl PropertyChecks {
             .acknowledged(&leader.node, at, replicas, &mut self.checks)
     }
 
-    /// The entry must be committed, and on as many disks as the level and the reply say. A lost disk takes one copy,
-    /// until its replica is a voter again.
+    /// Checks that the entry is committed, and on as many disks as the level and the reply say. A replica
+    /// that has lost its disk counts as a copy until it is a voter again.
     fn check_copies(
         &mut self,
         property: Property,
@@ -201,8 +203,8 @@ impl PropertyChecks {
     }
 }
 
-/// A stale read is answered by a voter, as of what it has applied. It reports at least the lag that it knows
-/// of.
+/// Checks that a stale read is answered by a voter, as of the entry that it has applied, and that the reply
+/// reports at least the lag that the voter knows of.
 pub fn check_stale_reads(step: &StepTaken<'_>, checks: &mut CheckCounts) -> Result<(), BrokenProperty> {
     for effect in step.effects {
         let Effect::Reply {
@@ -212,8 +214,10 @@ pub fn check_stale_reads(step: &StepTaken<'_>, checks: &mut CheckCounts) -> Resu
         else {
             continue;
         };
-        let (node, last) = (step.node, step.before.last.index);
-        let (id, applied) = (node.id(), node.applied());
+        let node = step.node;
+        let last = step.before.last.index;
+        let id = node.id();
+        let applied = node.applied();
         let is_true =
             node.membership().is_voter() && *at == applied && *lag >= last.0.saturating_sub(at.index.0);
         checks.require(Property::StaleReadsReportLag, is_true, || {

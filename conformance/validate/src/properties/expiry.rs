@@ -4,7 +4,7 @@ use super::{StepTaken, is_leader};
 use crate::property_list::{BrokenProperty, CheckCounts, Property};
 use katakv_core::{Entry, Index, Log, Payload};
 
-/// A leader appends the next expiry only after it has applied the one before.
+/// Checks that a leader appends the next expiry only after it has applied the previous one.
 pub fn check(step: &StepTaken<'_>, checks: &mut CheckCounts) -> Result<(), BrokenProperty> {
     let expires = |entry: &Entry| matches!(entry.payload, Payload::Expire { .. });
     let node = step.node;

@@ -1,4 +1,4 @@
-//! The committed history of a partition, and what a second implementation makes of its entries.
+//! The committed history of a partition, and the oracle: a second implementation that applies its entries.
 
 use crate::property_list::{BrokenProperty, CheckCounts, Property};
 use crate::replica::ModelNode;
@@ -10,7 +10,7 @@ use std::collections::HashMap;
 
 pub struct History {
     epoch_history: EpochHistory,
-    /// Applies the entries as the specification says it. `None` if the recording lacks the first ones.
+    /// Applies the entries as the specification says. `None` if the recording lacks the first entries.
     oracle: Option<Oracle>,
     /// The entry of each idempotent write, by client and sequence number.
     idempotent_writes: HashMap<(EntryId, u64), EntryId>,
@@ -34,7 +34,8 @@ impl History {
         self.epoch_history.epoch_at(at.index) == Some(at.epoch)
     }
 
-    /// A replica knows that the entry at `index` is committed.
+    /// Checks the entry that `node` has committed at `index` against the history, and appends it if it is
+    /// new.
     pub fn committed(
         &mut self,
         node: &ModelNode,
@@ -56,7 +57,7 @@ impl History {
         self.epoch_history.append(own);
         match node.log().entry(index) {
             Some(entry) => self.append(entry, checks),
-            // It was compacted before any replica recorded that it is committed.
+            // The entry was compacted before any replica recorded that it is committed.
             None => {
                 self.oracle = None;
                 Ok(())
@@ -83,7 +84,8 @@ impl History {
         let Payload::Idempotent(write) = &entry.payload else {
             return Ok(());
         };
-        let (client, seq) = (write.write_id.client, write.write_id.seq);
+        let client = write.write_id.client;
+        let seq = write.write_id.seq;
         let before = self.idempotent_writes.insert((client, seq), entry.id);
         checks.require(Property::ExactlyOnce, before.is_none(), || {
             format!(
@@ -113,12 +115,13 @@ impl History {
             return Ok(());
         }
         checks.require(Property::AppliedAsSpecified, oracle.matches_store(store), || {
-            let (id, applied) = (node.id(), store.applied());
+            let id = node.id();
+            let applied = store.applied();
             format!("{id} has applied its log up to {applied}, and holds something else than the entries say")
         })
     }
 
-    /// A client is answered that its write is the entry `at`, and what that did.
+    /// Checks a reply that tells a client that its write is the entry `at`, and had this `outcome`.
     pub fn executed(
         &self,
         node: &ModelNode,
@@ -132,7 +135,7 @@ impl History {
         checks.require(Property::TransactionOutcomesFinal, !is_early, || {
             format!("a client gets the result of {at}, which is not committed")
         })?;
-        // Without the first entries, nothing is known of the others.
+        // Without the first entries, the outcomes of the later ones are unknown.
         let Some(oracle) = &self.oracle else { return Ok(()) };
         if self.has(at) {
             checks.require(

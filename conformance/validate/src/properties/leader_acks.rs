@@ -10,15 +10,15 @@ use std::collections::VecDeque;
 
 #[derive(Default)]
 pub struct LeaderAcks {
-    /// By replica: those that are in its log.
+    /// For each replica, the entries that it has acknowledged and that are still in its log.
     acknowledged: ByNode<Vec<EntryId>>,
-    /// Those of the last epoch that were not on a majority of disks yet.
+    /// The acknowledged entries of the last epoch that were not yet on a majority of disks.
     unreplicated: VecDeque<EntryId>,
 }
 
 impl LeaderAcks {
     pub fn restarted(&mut self, node: &ModelNode, is_restored: bool) {
-        // With a lost disk, its acknowledged writes are gone.
+        // A replica that has lost its disk has also lost the writes that it acknowledged.
         if node.log().last() == EntryId::ZERO || is_restored {
             self.given_up(node.id());
         }
@@ -50,7 +50,8 @@ impl LeaderAcks {
         })
     }
 
-    /// A replica has removed entries from its log. Those that it had acknowledged must be in quarantine.
+    /// Checks that a replica that has truncated its log keeps the removed entries that it had acknowledged in
+    /// quarantine.
     pub fn truncated(&mut self, node: &ModelNode, checks: &mut CheckCounts) -> Result<(), BrokenProperty> {
         if !node.config().limits.quarantine {
             return Ok(());

@@ -5,7 +5,8 @@ use crate::property_list::{BrokenProperty, CheckCounts, Property};
 use katakv_core::{Effect, Entry, Log, Message, NodeId, Payload, Role};
 
 pub fn check(step: &StepTaken<'_>, checks: &mut CheckCounts) -> Result<(), BrokenProperty> {
-    let (node, before) = (step.node, &step.before);
+    let node = step.node;
+    let before = &step.before;
     if before.is_transferring && node.transfer_target().is_some() {
         let appended = node
             .log()
@@ -20,7 +21,8 @@ pub fn check(step: &StepTaken<'_>, checks: &mut CheckCounts) -> Result<(), Broke
     if let Some(leader_epoch) = before.transfer_epoch {
         let ignores_old = before.epoch <= leader_epoch || node.epoch() == before.epoch;
         checks.require(Property::OnlyALeaderTransfers, ignores_old, || {
-            let (id, epoch) = (node.id(), node.epoch());
+            let id = node.id();
+            let epoch = node.epoch();
             format!("{id} campaigns in {epoch} because the leader of {leader_epoch} asked it to")
         })?;
     }
@@ -51,7 +53,8 @@ fn check_target(
         return Ok(());
     };
     let (hard, log) = replica.durable.state();
-    // The leader may not know yet that the target is being rebuilt, or that its disk has gone back. Then it does not campaign.
+    // The leader may not know yet that the target is being rebuilt, or that the target's disk has rolled
+    // back. Such a target does not campaign.
     let is_excused = !hard.membership.is_voter() || step.replicas.restored[target];
     let has_all = is_excused || hard.epoch > leader.epoch() || log.last() == leader.log().last();
     let is_idle = match leader.role() {

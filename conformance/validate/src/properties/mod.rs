@@ -1,12 +1,12 @@
 //! The model's properties, checked over one partition of a recording.
 //!
-//! In the model a property looks at a whole state. Recorded logs are long, so here each looks at what a step
-//! has changed, and keeps what it needs of the rest.
+//! In the model, a property examines a whole state. Recorded logs are long, so here each property examines
+//! only what a step has changed, and remembers what it needs from earlier steps.
 //!
 //! | file | what it checks |
 //! |---|---|
 //! | this one | elections, logs, refusals |
-//! | `history` | the committed entries, and what a second implementation makes of them |
+//! | `history` | the committed entries, and their results according to a second implementation |
 //! | `client_replies` | replies to clients |
 //! | `real_time_order` | linearizability |
 //! | `leader_acks` | writes that only a leader has acknowledged |
@@ -43,7 +43,7 @@ use std::collections::{BTreeMap, HashMap};
 /// How many replicas are a majority.
 const MAJORITY: usize = REPLICAS / 2 + 1;
 
-/// A replica before a step.
+/// What the properties need to know of a replica's state before a step, and of the step's input.
 pub struct Before {
     last: EntryId,
     epoch: Epoch,
@@ -52,20 +52,22 @@ pub struct Before {
     is_new: bool,
     compacted: EntryId,
     receives_message: bool,
-    /// The epoch of the leader that asks it to campaign.
+    /// If the input is `TimeoutNow`, the epoch of the leader that asks the replica to campaign.
     transfer_epoch: Option<Epoch>,
-    /// How many requests it gets, if it is no leader.
+    /// How many requests the input has, if the replica is not a leader.
     requests_to_refuse: Option<usize>,
     members: Members,
     /// Whether this is the first step of a joining replica.
     joins: bool,
-    /// It is told that these are the members, as of this entry.
+    /// If the input is `Dismissed`, the entry and the members that it names.
     removal: Option<(EntryId, Members)>,
 }
 
 impl Before {
     pub fn of(node: &ModelNode, input: &Input) -> Before {
-        let (mut transfer_epoch, mut requests_to_refuse, mut removal) = (None, None, None);
+        let mut transfer_epoch = None;
+        let mut requests_to_refuse = None;
+        let mut removal = None;
         match input {
             Input::Receive {
                 message: Message::TimeoutNow { epoch },
@@ -123,9 +125,10 @@ impl StepTaken<'_> {
 pub struct PropertyChecks {
     leaders: BTreeMap<Epoch, NodeId>,
     history: History,
-    /// Up to where each replica's log was compared with the history.
+    /// The index up to which each replica's log has been compared with the history.
     agreed: ByNode<Index>,
-    /// Each entry that was appended anywhere: the one before it, and its content.
+    /// For each entry that any replica has appended: the id of the previous entry, and a checksum of the
+    /// payload.
     entries: HashMap<EntryId, (EntryId, Checksum)>,
     order: RealTimeOrder,
     leader_acks: LeaderAcks,
@@ -139,8 +142,8 @@ impl PropertyChecks {
         &self.checks.0
     }
 
-    /// A replica has restarted. With `must_trust`, there is nothing to check its membership against. `is_restored`: its
-    /// disk may be an earlier copy.
+    /// Checks the log of a replica that has restarted. `must_trust` says that there is nothing to check its
+    /// membership against, and `is_restored` that its disk may be an earlier copy.
     pub fn restarted(
         &mut self,
         node: &ModelNode,
@@ -159,19 +162,19 @@ impl PropertyChecks {
         Ok(())
     }
 
-    /// A replica has received a message that no event log has.
+    /// Notes that `node` has received a message that no event log has.
     pub fn received_unrecorded(&mut self, node: NodeId) {
         let last_led = self.leaders.keys().last().copied().unwrap_or_default();
         self.order.note_late_replay(node, last_led);
     }
 
-    /// A client sends a request to `node`.
+    /// Notes what is needed to check the reply to a request that `node` receives now.
     pub fn asked(&self, node: &ModelNode, body: &RequestBody) -> Asked {
         Asked::of(body, || self.order.begins(node.id(), node.epoch()))
     }
 
-    /// An entry with this id has this content everywhere, and follows the same entry. By induction, all
-    /// entries before it are the same, too.
+    /// Checks log matching: an entry with this id has the same content everywhere, and follows the same
+    /// entry. By induction, all entries before it are the same too.
     fn check_entry(&mut self, before: EntryId, entry: &Entry) -> Result<(), BrokenProperty> {
         let new = (before, Checksum::of(&entry.payload, &mut self.scratch));
         let known = *self.entries.entry(entry.id).or_insert(new);
@@ -184,7 +187,8 @@ impl PropertyChecks {
     }
 
     pub fn stepped(&mut self, step: &StepTaken<'_>) -> Result<(), BrokenProperty> {
-        let (node, before) = (step.node, &step.before);
+        let node = step.node;
+        let before = &step.before;
         self.rebuilding.begun(step);
         if let Some(record) = step.record() {
             self.appended(step, record)?;
@@ -229,7 +233,7 @@ impl PropertyChecks {
         self.rebuilding.check(step, &mut self.checks)
     }
 
-    /// The record's entries are in the log of the replica already.
+    /// Checks the entries that `record` appends or truncates. The replica's log already reflects the record.
     fn appended(&mut self, step: &StepTaken<'_>, record: &Record) -> Result<(), BrokenProperty> {
         let log = step.node.log();
         let mut truncates = matches!(record.base, Some(Base::Installed(_)));
@@ -247,8 +251,8 @@ impl PropertyChecks {
         }
     }
 
-    /// Whatever a replica has newly committed must be what others have committed there. Returns whether there
-    /// was any.
+    /// Checks that the entries that a replica has newly committed equal those that others have committed at
+    /// the same indexes. Returns whether it has committed any new entry.
     fn compare_with_history(&mut self, node: &ModelNode) -> Result<bool, BrokenProperty> {
         let id = node.id();
         if node.is_empty_learner() {
@@ -283,7 +287,7 @@ impl PropertyChecks {
         Ok(())
     }
 
-    /// A step refines the proved protocol. One that the proof does not cover is not counted.
+    /// Checks that a step refines the proved protocol. A step that the proof does not cover is not counted.
     pub fn refines(&mut self, checked: &Checked) -> Result<(), BrokenProperty> {
         let Some(taken) = checked else { return Ok(()) };
         self.checks.require(Property::Refinement, taken.is_ok(), || {
@@ -291,14 +295,14 @@ impl PropertyChecks {
         })
     }
 
-    /// `node` has refused a message that `from` has sent.
+    /// Reports the violation that `node` has refused a message that `from` has really sent.
     pub fn refused(&mut self, node: NodeId, from: NodeId) -> Result<(), BrokenProperty> {
         self.checks.require(Property::NoValidMessageRefused, false, || {
             format!("{node} refuses a message that {from} has sent")
         })
     }
 
-    /// The recording ends.
+    /// Checks the replica's store against the oracle at the end of the recording.
     pub fn finish(&mut self, node: &ModelNode) -> Result<(), BrokenProperty> {
         self.history.check_applied(node, &mut self.checks)
     }

@@ -10,10 +10,12 @@ impl PropertyChecks {
         step: &StepTaken<'_>,
         has_committed: bool,
     ) -> Result<(), BrokenProperty> {
-        let (node, id) = (step.node, step.node.id());
+        let node = step.node;
+        let id = step.node.id();
         if has_committed && is_leader(node) && node.group().is_some() {
             let epoch = node.log().epoch_at(node.commit()).unwrap_or_default();
-            let (at, members) = (EntryId::new(epoch, node.commit()), step.before.members);
+            let at = EntryId::new(epoch, node.commit());
+            let members = step.before.members;
             let holds = self.is_on_quorum(step, members, at);
             self.checks.require(Property::GroupsNeverDecideApart, holds, || {
                 format!("{id} commits {at}, which no quorum of {members} has")
@@ -42,7 +44,8 @@ impl PropertyChecks {
         }
     }
 
-    /// A replica is about to remove its data, since it is none of the `members` as of `at`.
+    /// Checks that a replica may remove its data, after learning that it is not one of the `members` as of
+    /// `at`.
     fn check_removal(
         &mut self,
         step: &StepTaken<'_>,
@@ -51,7 +54,7 @@ impl PropertyChecks {
     ) -> Result<(), BrokenProperty> {
         let id = step.node.id();
         self.leader_acks.given_up(id);
-        // What a gap hides is not in the history.
+        // The history lacks any entries that were committed during a gap.
         let is_known = !step
             .replicas
             .incomplete
@@ -69,7 +72,8 @@ impl PropertyChecks {
         })
     }
 
-    /// A learner counts: it may have had the entry, before it lost its disk or was removed.
+    /// Whether a quorum of `members` has the entry `at`. A learner counts, because it may have had the entry
+    /// before it lost its disk or was removed.
     fn is_on_quorum(&self, step: &StepTaken<'_>, members: Members, at: EntryId) -> bool {
         members.quorum(|member: NodeId| step.replicas.has_copy(member, at) || self.rebuilding.has(member))
     }

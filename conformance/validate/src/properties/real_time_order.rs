@@ -1,5 +1,5 @@
-//! Linearizability, without a search: each write has a place in the committed log, and each linearizable read
-//! has the place that it has read.
+//! Checks linearizability without a search: each write has an index in the committed log, and each
+//! linearizable read has the index at which it has read.
 //!
 //! The event logs have no common clock. But they are replayed in an order in which everything could have
 //! happened, since no node is ahead of what it has received. The protocol uses no clock either, so its
@@ -15,7 +15,7 @@ use katakv_core::{Epoch, Index, NodeId};
 
 #[derive(Default)]
 pub struct RealTimeOrder {
-    /// The latest place in the log of an operation that has ended.
+    /// The highest log index of any operation that has ended.
     ended: Index,
     /// The epoch up to which each replica may be replayed too late.
     late_until: ByNode<Option<Epoch>>,
@@ -26,14 +26,14 @@ impl RealTimeOrder {
         self.late_until[node] = Some(last_led);
     }
 
-    /// The place that an operation must come after if it begins now at this replica. `None` if that cannot be
-    /// said.
+    /// The log index that an operation must come after if it begins now at this replica. `None` if the
+    /// replica may be replayed too late to tell.
     pub fn begins(&self, node: NodeId, epoch: Epoch) -> Option<Index> {
         let is_on_time = self.late_until[node].is_none_or(|last_led| epoch > last_led);
         is_on_time.then_some(self.ended)
     }
 
-    /// A linearizable read at `at` has ended.
+    /// Checks the order of a linearizable read at `at` that has just ended.
     pub fn read(
         &mut self,
         after: Option<Index>,
@@ -43,7 +43,7 @@ impl RealTimeOrder {
         self.ends(after, at, after.is_none_or(|after| at >= after), checks)
     }
 
-    /// A write at `at` is acknowledged at level `quorum` or `all`.
+    /// Checks the order of a write at `at` that has just been acknowledged at level `quorum` or `all`.
     pub fn write(
         &mut self,
         after: Option<Index>,

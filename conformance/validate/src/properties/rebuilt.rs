@@ -1,5 +1,5 @@
-//! What a replica that has lost its disk must not do before it is a voter again. This is tracked here, so
-//! that the check does not depend on what the replica says about itself.
+//! Checks that a replica that has lost its disk does not act as a voter before it is promoted. The rebuild is
+//! tracked here, so that the check does not depend on what the replica says about itself.
 
 use super::StepTaken;
 use crate::by_node::ByNode;
@@ -10,14 +10,15 @@ use std::collections::BTreeSet;
 
 #[derive(Default)]
 pub struct Rebuilding {
-    /// The rebuild id of each replica that is not a voter again.
+    /// The rebuild id of each replica that has not been promoted yet.
     ids: ByNode<Option<u64>>,
-    /// Those that replicas have chosen in recorded steps.
+    /// The rebuild ids that replicas have chosen in recorded steps.
     chosen: BTreeSet<u64>,
-    /// The latest epoch of an entry that a leader has replaced.
+    /// For each replica, the latest epoch of an entry that a leader has replaced in its log.
     replaced: ByNode<Option<Epoch>>,
-    /// Whether a replica last started as a voter before it had an entry of a later epoch. Up to 0.3.0 its peers could hold it
-    /// to the replaced entry, so a recording of such a release may show a needless learner.
+    /// Whether each replica last started as a voter with no entry of a later epoch than `replaced`. Up to
+    /// 0.3.0, its peers could still expect it to have the replaced entry, so a recording of such a release
+    /// may show a needless learner.
     seems_to_have_lost: ByNode<bool>,
 }
 
@@ -37,7 +38,7 @@ impl Rebuilding {
         self.ids[node].is_some()
     }
 
-    /// The entry at `index` is committed in the replica's log. It may be the one that promotes it.
+    /// Ends the replica's rebuild if the entry that it has committed at `index` promotes it.
     pub fn committed(&mut self, node: &ModelNode, index: Index) {
         self.ids[node.id()].take_if(|rebuild_id| {
             let promote = Payload::Promote {
@@ -49,8 +50,8 @@ impl Rebuilding {
         });
     }
 
-    /// A restarted replica hears from a peer that it lacks something. A voter becomes a learner, and a learner takes
-    /// another rebuild id.
+    /// Notes a rebuild that begins in this step, when a restarted replica hears from a peer that it lacks
+    /// something. A voter then becomes a learner, and a learner takes another rebuild id.
     pub fn begun(&mut self, step: &StepTaken<'_>) {
         let known = &mut self.ids[step.node.id()];
         if let Membership::Learner { rebuild_id } = step.node.membership()
@@ -69,7 +70,8 @@ impl Rebuilding {
                 format!("{id} begins a rebuild with the id {rebuild_id}, which an earlier one had")
             })?;
         }
-        let (before, log) = (&step.before, step.node.log());
+        let before = &step.before;
+        let log = step.node.log();
         if before.removal.is_none() && log.last().epoch < before.last.epoch {
             self.replaced[id] = self.replaced[id].max(Some(before.last.epoch));
         }

@@ -22,7 +22,7 @@ pub struct RecordedNetwork {
 }
 
 impl RecordedNetwork {
-    /// Adds the event, if `from` sends something by it.
+    /// Adds the message that `from` sends in this event, if any.
     pub fn add(&mut self, from: NodeId, event: &Event) {
         let (partition, to, message) = match event {
             Event::Sent {

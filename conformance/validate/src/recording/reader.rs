@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-/// What comes next.
+/// What the reader has found next in a node's event logs.
 pub enum Next {
     Event,
     /// The event log was cut off. What the process did afterwards is not recorded.
@@ -34,7 +34,7 @@ pub struct EventReader {
 pub struct EventLog {
     pub file: String,
     pub events: usize,
-    /// Why it ends. `None` if it was cut off, as by `kill -9`.
+    /// Why the event log ends. `None` if it was cut off, as by `kill -9`.
     pub end: Option<End>,
 }
 
@@ -49,7 +49,8 @@ impl EventLog {
     }
 }
 
-/// The highest id that the name of a file in `dir` begins with. Whoever opens the files finds what is wrong with them.
+/// Returns the highest node id that begins the name of a file in `dir`. Errors are ignored here, and reported
+/// when the files are opened.
 pub fn last_node(dir: &Path) -> NodeId {
     let id = |file: std::fs::DirEntry| {
         file.file_name()
@@ -78,7 +79,7 @@ impl EventReader {
         })
     }
 
-    /// Finds out what comes next.
+    /// Reads ahead to the next event, gap or end.
     pub fn advance(&mut self) -> Result<Next, EventLogError> {
         loop {
             if self.next.is_some() {
@@ -117,7 +118,7 @@ impl EventReader {
         self.next.take()
     }
 
-    /// Closes the open file, so that the next one follows: also after a gap.
+    /// Closes the open file, so that reading continues with the next one. This is also how to pass a gap.
     pub fn close(&mut self) {
         let closed = self.open.take().map(|open| EventLog::of(&open, self.end));
         self.closed.extend(closed);

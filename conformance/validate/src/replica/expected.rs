@@ -5,11 +5,12 @@ use katakv_core::{Effect, Message, NodeId, Record, Refusal, Reply, RequestId, Ti
 use katakv_node::event_log::Checksum;
 use std::collections::VecDeque;
 
-/// A node executes effects of one kind in order: records, messages to one peer, snapshots to one peer,
-/// timers, and the reply to one request. Kinds may overtake each other.
+/// The effects that a replica still has to execute. A node executes effects of one kind in order, but kinds
+/// may overtake each other. The kinds are records, messages to one peer, snapshots to one peer, timers, and
+/// the reply to one request.
 #[derive(Default)]
 pub struct ExpectedEffects {
-    /// Each with the checksum by which event logs know it.
+    /// Each effect, with the checksum that identifies it in event logs.
     effects: VecDeque<(Checksum, Effect)>,
     scratch: Vec<u8>,
 }
@@ -64,7 +65,8 @@ impl ExpectedEffects {
             .map(|_| ())
     }
 
-    /// A client was answered. Without a checksum, the request was deferred: it is an input again later.
+    /// Takes the expected reply to the request `id`. Without a checksum, the node has deferred the request,
+    /// which is an input again later.
     pub fn replied(&mut self, id: RequestId, sum: Option<Checksum>) -> Result<Reply, EventError> {
         // The replayed store never fails, but a real one may have a damaged table. Its node then refuses the read.
         let damaged = Reply::from(Refusal::Damaged);
@@ -103,7 +105,8 @@ impl ExpectedEffects {
         }
     }
 
-    /// The node has executed an effect with this checksum: it must be the first one of its kind.
+    /// Takes the first expected effect of a kind, and checks that it has the checksum that the node has
+    /// recorded.
     fn take(
         &mut self,
         is_of_kind: impl Fn(&Effect) -> bool,
@@ -121,7 +124,7 @@ impl ExpectedEffects {
     }
 }
 
-/// The checksum by which event logs know a message.
+/// The checksum that identifies a message in event logs.
 pub fn checksum_of(message: &Message, scratch: &mut Vec<u8>) -> Checksum {
     match message {
         Message::Snapshot { epoch, snapshot } => Checksum::of_state(*epoch, &snapshot.epoch_history, scratch),

@@ -4,7 +4,7 @@
 //! | file | what it holds |
 //! |---|---|
 //! | `expected` | the effects that `step` asked for, until the node has executed them |
-//! | `restart` | what a replica may come back with |
+//! | `restart` | the states in which a replica may restart |
 //! | `store` | a store that knows what it held as of every entry |
 
 pub mod expected;
@@ -26,31 +26,31 @@ use katakv_wire::wire::limits;
 use std::collections::{BTreeSet, VecDeque};
 use store::RewindableStore;
 
-/// A replica as an event log has it.
+/// A replica's state as an event log records it.
 pub type RecordedNode = Node<MemLog, MemStore>;
-/// A replica as the replay has it.
+/// A replica's state during the replay.
 pub type ModelNode = Node<MemLog, RewindableStore>;
 
 pub struct ReplayedReplica {
     pub node: ModelNode,
-    /// What its synced records lead to.
+    /// The state that recovery would build from the replica's synced records.
     pub durable: Recovery<MemLog>,
     unsynced: VecDeque<Record>,
-    /// What its store's own disk has in quarantine.
+    /// The quarantined entries that the replica's store has on its own disk.
     quarantine_on_disk: BTreeSet<EntryId>,
     armed: Option<Timer>,
     pub expected: ExpectedEffects,
     /// The effects of the last step.
     pub effects: Vec<Effect>,
-    /// The protocol of the program that has recorded it.
+    /// The protocol rules of the release that has recorded the replica.
     pub rules: &'static dyn Rules,
-    /// What its last step is in the proved protocol.
+    /// The result of checking the replica's last step against the proved protocol.
     pub checked: refinement::Checked,
-    /// It has taken part in a move.
+    /// Whether the replica has taken part in a move.
     pub has_moved: bool,
 }
 
-/// The protocol of an event log of this version.
+/// Returns the protocol rules of the release that writes event logs of this `version`.
 pub fn rules_of(version: u32) -> &'static dyn Rules {
     match version {
         ..=8 => &Former::OF_0_1_0,
@@ -61,7 +61,7 @@ pub fn rules_of(version: u32) -> &'static dyn Rules {
 }
 
 impl ReplayedReplica {
-    /// A replica that has restarted with `durable`, which had these effects.
+    /// Creates a replica that has just recovered from `durable`. `effects` are the effects of that recovery.
     fn new(node: ModelNode, durable: Recovery<MemLog>, effects: Vec<Effect>) -> ReplayedReplica {
         let mut expected = ExpectedEffects::default();
         expected.add(&effects);
@@ -79,7 +79,7 @@ impl ReplayedReplica {
         }
     }
 
-    /// Why the replica has to refuse an input, if it has to.
+    /// Returns why the replica must refuse `input`, or `None` if the input is valid.
     pub fn refuses(&self, input: &Input) -> Option<EventError> {
         let Input::Receive { from, message } = input else {
             return None;
@@ -102,18 +102,21 @@ impl ReplayedReplica {
         (*epoch >= self.node.epoch() && !is_old).then_some(snapshot)
     }
 
-    /// Takes a step. Its effects are expected next.
+    /// Runs one step of the protocol, and adds its effects to those that the node must execute.
     pub fn input(&mut self, mutant: Option<&DynRules>, input: Input) -> Result<(), EventError> {
-        let (before, mut records) = (self.view(), Vec::new());
+        let before = self.view();
+        let mut records = Vec::new();
         match &input {
             Input::Timeout(fired) => {
-                let (fired, armed) = (*fired, self.armed.take());
+                let fired = *fired;
+                let armed = self.armed.take();
                 if armed != Some(fired) {
                     return Err(EventError::NotArmed { fired, armed });
                 }
             }
             Input::Synced(count) => {
-                let (synced, in_flight) = (*count, self.unsynced.len());
+                let synced = *count;
+                let in_flight = self.unsynced.len();
                 if synced as usize > in_flight {
                     return Err(EventError::NotInFlight { synced, in_flight });
                 }
@@ -122,15 +125,18 @@ impl ReplayedReplica {
                     self.durable.push(record.clone())?;
                 }
             }
-            // The log is about to drop the records that have them.
+            // The log is about to drop the records that hold the quarantined entries, so the store must have
+            // them on disk.
             Input::Compact { .. } => self.quarantine_on_disk = ids(self.node.store().now()),
             _ => {}
         }
         self.effects.clear();
-        let (rules, node, effects) = (self.rules, &mut self.node, &mut self.effects);
+        let rules = self.rules;
+        let node = &mut self.node;
+        let effects = &mut self.effects;
         let take_step = || match mutant {
             None => step(rules, node, input.clone(), effects),
-            Some(mutant) => wrong_step(mutant, node, input.clone(), effects),
+            Some(mutant) => mutant_step(mutant, node, input.clone(), effects),
         };
         guard_panic(take_step).ok_or(EventError::Assertion)?;
         self.expected.add(&self.effects);
@@ -149,20 +155,21 @@ impl ReplayedReplica {
             refinement::check_if_covered(before, Cause { input, synced }, &self.view(), &self.effects);
     }
 
-    /// The node has appended a record to its log.
+    /// Checks a record that the node has appended to its log, and notes it as unsynced.
     pub fn appended(&mut self, record: Checksum) -> Result<(), EventError> {
         self.unsynced.push_back(self.expected.appended(record)?);
         Ok(())
     }
 
-    /// The node has armed the timer.
+    /// Checks a timer that the node has armed, and notes it as the one that may fire.
     pub fn armed(&mut self, timer: Timer) -> Result<(), EventError> {
         self.expected.armed(timer)?;
         self.armed = Some(timer);
         Ok(())
     }
 
-    /// Whether the entry is in its log, and on its disk. Behind an unsynced snapshot, the disk has more than the replica counts on.
+    /// Whether the entry is both in the replica's log and on its disk. While a snapshot is unsynced, the disk
+    /// has more entries than the replica relies on.
     pub fn has_durably(&self, at: EntryId) -> bool {
         let (_, synced) = self.durable.state();
         [synced, self.node.log()]
@@ -171,13 +178,13 @@ impl ReplayedReplica {
     }
 }
 
-/// The entries in quarantine.
+/// The ids of the entries in the store's quarantine.
 fn ids(store: &MemStore) -> BTreeSet<EntryId> {
     store.in_quarantine().iter().map(|entry| entry.id).collect()
 }
 
-/// The step of a mutant, except for what it does to its disk and its store.
-fn wrong_step(mutant: &DynRules, node: &mut ModelNode, mut input: Input, effects: &mut Vec<Effect>) {
+/// Runs one step of a mutant, without the mutant's changes to the disk and the store.
+fn mutant_step(mutant: &DynRules, node: &mut ModelNode, mut input: Input, effects: &mut Vec<Effect>) {
     let in_memory = |node: &ModelNode| node.to_mem(node.store().now().clone(), SnapshotData::clone);
     mutant.edit_input(&in_memory(node), &mut input);
     step(mutant.rules(), node, input.clone(), effects);

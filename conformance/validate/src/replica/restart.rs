@@ -1,4 +1,5 @@
-//! What a replica may come back with: what its records lead to, and an empty disk only after a rebuild.
+//! Checks the state in which a replica restarts. That state must follow from the replica's records, and its
+//! disk may be empty only after a rebuild.
 
 use super::store::RewindableStore;
 use super::{RecordedNode, ReplayedReplica, ids};
@@ -12,13 +13,13 @@ use katakv_model_proof::refinement;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Restart {
-    /// It has never run before.
+    /// The replica has never run before.
     New,
-    /// It had run before the recording began.
+    /// The replica had run before the recording began.
     FirstRecorded,
-    /// With its disk, perhaps without unsynced records or without what its store had applied last.
+    /// The replica has kept its disk, but may have lost unsynced records or what its store had applied last.
     WithDisk { records_lost: bool, store_lost: bool },
-    /// With an empty disk, as a learner with this rebuild id.
+    /// The replica has an empty disk, and is a learner with this rebuild id.
     Rebuilt(u64),
 }
 
@@ -35,7 +36,7 @@ impl Restart {
     }
 }
 
-/// What a replica had on its disk when it restarted: every promise that it had made before.
+/// What a replica had on its disk when it restarted. This covers every promise that it had made before.
 pub struct KeptPromises {
     id: NodeId,
     hard: HardState,
@@ -43,9 +44,11 @@ pub struct KeptPromises {
 }
 
 impl KeptPromises {
-    /// `None` if the replica has ever lost its disk: it may have promised more.
+    /// Returns `None` if the replica has ever lost its disk, because it may then have promised more.
     pub fn of(recorded: &RecordedNode) -> Option<KeptPromises> {
-        let (id, hard, last) = (recorded.id(), recorded.hard(), recorded.log().last().index);
+        let id = recorded.id();
+        let hard = recorded.hard();
+        let last = recorded.log().last().index;
         (hard.membership == Membership::Original).then_some(KeptPromises { id, hard, last })
     }
 
@@ -77,7 +80,8 @@ impl KeptPromises {
 }
 
 impl ReplayedReplica {
-    /// A replica that was not recorded before. It is taken as it is, if recovery can lead to that.
+    /// Starts the replay of a replica that was not recorded before. Its state is accepted if recovery can
+    /// lead to it.
     pub fn first(recorded: &RecordedNode) -> Result<(ReplayedReplica, Restart), EventError> {
         let restart = match recorded.hard() == HardState::default() {
             true => Restart::New,
@@ -87,7 +91,8 @@ impl ReplayedReplica {
         Ok((recover(recovery_of(recorded)?, recorded, store)?, restart))
     }
 
-    /// The replica restarts. After a gap, its disk may have records that no event log has.
+    /// Checks that the replica may have restarted in the `recorded` state, and returns the restarted replica.
+    /// After a gap, its disk may have records that no event log has.
     pub fn restart(
         self,
         recorded: &RecordedNode,
@@ -109,7 +114,8 @@ impl ReplayedReplica {
         }
     }
 
-    /// Whether this is its rebuild. A learner may have got another id that is not synced.
+    /// Whether the replica already had the rebuild id `id`, in memory or on its disk. The two differ if a
+    /// learner has taken a new id that is not synced yet.
     fn knows_rebuild(&self, id: u64) -> bool {
         let (durable, _) = self.durable.state();
         [self.node.membership(), durable.membership]
@@ -123,7 +129,8 @@ impl ReplayedReplica {
         gap: bool,
     ) -> Result<(ReplayedReplica, Restart), EventError> {
         // A crash keeps some of the unsynced records, the oldest ones. A clean stop keeps all.
-        let (before, mut recovery) = (self.view(), self.durable.clone());
+        let before = self.view();
+        let mut recovery = self.durable.clone();
         let mut kept = leads_to(&recovery, recorded).then_some(0);
         for (position, record) in self.unsynced.iter().enumerate() {
             recovery.push(record.clone())?;
@@ -145,11 +152,13 @@ impl ReplayedReplica {
                 self.durable = recovery_of(recorded)?;
             }
             None => {
-                let (hard, last) = (recorded.hard(), recorded.log().last());
+                let hard = recorded.hard();
+                let last = recorded.log().last();
                 return bad_restart(format!("{hard:?} and a log up to {last}"));
             }
         }
-        let (found, known) = (ids(recorded.store()), ids(self.node.store().now()));
+        let found = ids(recorded.store());
+        let known = ids(self.node.store().now());
         if !found.is_superset(&self.quarantine_on_disk) || !gap && !found.is_subset(&known) {
             return bad_restart(format!("{found:?} in quarantine, and {known:?} was truncated"));
         }
@@ -163,24 +172,27 @@ impl ReplayedReplica {
                 ));
             }
         };
-        let (now, found) = (store.now(), recorded.store());
+        let now = store.now();
+        let found = recorded.store();
         if has_data(recorded) && now.contents() != found.contents() {
             return bad_restart("a store with other content than was applied to it".into());
         }
         let mut replica = recover(self.durable, recorded, store)?;
         replica.has_moved |= self.has_moved;
-        // In a gap it may have learned what it claims now.
+        // After a gap, skip the refinement check: the replica may have learned its new state during the gap.
         if let Some(synced) = synced.filter(|_| !gap) {
             replica.refine(&before, None, &synced);
         }
         Ok((replica, restart))
     }
 
-    /// Checks what survives even if the last records are not known: the epoch does not go back, a vote stays
-    /// in its epoch, and so do its entries, and applied ones are in the log.
+    /// Checks what must survive even if the last records are unknown. The epoch does not go back. While the
+    /// epoch is the same, the synced vote and the synced entries of that epoch stay. Applied entries are
+    /// still in the log.
     fn check_durable(&self, recorded: &RecordedNode) -> Result<(), EventError> {
         let (HardState { epoch, vote, .. }, log) = self.durable.state();
-        let (now, applied) = (recorded.hard(), self.node.applied());
+        let now = recorded.hard();
+        let applied = self.node.applied();
         if now.epoch < epoch {
             return bad_restart(format!("{}, after {epoch} was synced", now.epoch));
         }
@@ -190,9 +202,8 @@ impl ReplayedReplica {
                 now.vote
             ));
         }
-        let (last, has) = (log.last(), |id: EntryId| {
-            recorded.log().epoch_at(id.index) == Some(id.epoch)
-        });
+        let last = log.last();
+        let has = |id: EntryId| recorded.log().epoch_at(id.index) == Some(id.epoch);
         if !has(applied) {
             return bad_restart(format!("a log without {applied}, which it had applied"));
         }
@@ -210,7 +221,8 @@ fn earlier_store(
     staged: Option<&Snapshot>,
     recorded: &RecordedNode,
 ) -> Option<RewindableStore> {
-    let (at, quarantine) = (recorded.applied(), recorded.store().in_quarantine().to_vec());
+    let at = recorded.applied();
+    let quarantine = recorded.store().in_quarantine().to_vec();
     let staged = staged.filter(|staged| staged.last() == at);
     match staged.and_then(|staged| store.received_snapshot(&staged.state)) {
         Some(data) => Some(RewindableStore::new(MemStore::new(at, data, quarantine))),
@@ -232,7 +244,8 @@ fn bad_restart<T>(what: String) -> Result<T, EventError> {
     Err(EventError::BadRestart(what))
 }
 
-/// A rebuild replaces the disk of the whole node, and its first record says so.
+/// Checks the restart of a rebuilt replica. A rebuild replaces the disk of the whole node, so without a gap
+/// the replica has only the record that begins the rebuild.
 fn rebuilt(recorded: &RecordedNode, id: u64, gap: bool) -> Result<(ReplayedReplica, Restart), EventError> {
     let mut begun = Recovery::new(MemLog::default(), recorded.config().limits.quarantine);
     begun.push(rebuild(id))?;
@@ -269,13 +282,14 @@ fn recover(
     }
 }
 
-/// An event log leaves out the content of a store if the log has all of it.
+/// Whether the event log has the content of the replica's store. The content is left out if the replica's log
+/// still has all entries.
 fn has_data(recorded: &RecordedNode) -> bool {
     recorded.log().compacted() != EntryId::ZERO
 }
 
-/// The store of a recorded replica. If its content was left out, the protocol applies the log once more: a
-/// leader reports how far it is committed.
+/// Returns the store of a recorded replica. If its content was left out, the protocol applies the log again,
+/// prompted by a made-up heartbeat that commits the applied entries.
 fn store_of(recorded: &RecordedNode) -> Result<MemStore, EventError> {
     let applied = recorded.applied();
     if has_data(recorded) || applied == EntryId::ZERO {
@@ -309,7 +323,7 @@ fn store_of(recorded: &RecordedNode) -> Result<MemStore, EventError> {
     }
 }
 
-/// A disk from which a replica restarts as it was recorded.
+/// Returns a disk from which a replica would restart in the `recorded` state.
 fn recovery_of(recorded: &RecordedNode) -> Result<Recovery<MemLog>, EventError> {
     let mut recovery = Recovery::new(recorded.log().clone(), recorded.config().limits.quarantine);
     recovery.push(Record {

@@ -1,7 +1,7 @@
-//! The store of a replayed replica: in memory, and it knows what it held as of every applied entry.
+//! The store of a replayed replica. It is in memory, and can return its content as of every applied entry.
 //!
-//! No input says what a received snapshot holds: it travels beside the messages. So the replay provides what the
-//! sender's store held.
+//! No input has the content of a received snapshot, which travels separately from the messages. So the replay
+//! provides what the sender's store held.
 
 use katakv_core::{
     Bytes, Change, ClientTable, ClientUpdate, Deadlines, Entry, EntryId, MemStore, Scan, ScanPage,
@@ -15,9 +15,9 @@ const SENT: SnapshotData = SnapshotData::Stored(0);
 
 #[derive(Clone, Debug, Default)]
 pub struct RewindableStore {
-    /// What it held at the beginning, or after its last snapshot.
+    /// The store's content at the beginning, or after its last installed snapshot.
     base: MemStore,
-    /// What was applied since, as [`Store::apply`] gets it.
+    /// The arguments of each [`Store::apply`] since `base`.
     applied: Vec<(EntryId, Vec<Change>, Option<ClientUpdate>, u64)>,
     now: MemStore,
     /// The content of received snapshots, by their names in the replica's own store.
@@ -37,7 +37,7 @@ impl RewindableStore {
         &self.now
     }
 
-    /// A snapshot with this content is received.
+    /// Provides the content of a snapshot that the replica is about to receive.
     pub fn add_received(&self, snapshot: &SnapshotData, data: StoreData) {
         if let SnapshotData::Stored(name) = snapshot {
             self.received.borrow_mut().insert(*name, data);
@@ -51,7 +51,7 @@ impl RewindableStore {
         }
     }
 
-    /// The store when it had applied `at`. `None` if it never was at that entry.
+    /// Returns the store as it was when it had applied `at`. `None` if it never was at that entry.
     pub fn as_of(&self, at: EntryId) -> Option<MemStore> {
         if at == self.now.applied() {
             return Some(self.now.clone());
@@ -63,8 +63,8 @@ impl RewindableStore {
         Some(store)
     }
 
-    /// The store after a restart that has kept what was applied up to `at`, and this quarantine. It still knows
-    /// what it held before: the next restart may lead further back.
+    /// Returns the store after a restart that has kept this quarantine, and what was applied up to `at`. The
+    /// result remembers its earlier states, because the next restart may go further back.
     pub fn restarted(&self, at: EntryId, quarantine: Vec<Entry>) -> Option<RewindableStore> {
         let data = self.as_of(at)?.contents().clone();
         Some(RewindableStore {
