@@ -6,14 +6,14 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use tempfile::TempDir;
 
-/// How much space there must be in memory. With less, nodes would fail.
+/// The free space that the in-memory file system must have. With less, nodes would fail.
 const MEMORY_BYTES_MIN: u64 = 32 << 20;
 
 /// Creates a temporary directory, in memory if there is room. Without disk syncs a replay is some eight times
 /// faster.
 ///
 /// # Errors
-/// There is no temporary directory on the disk, either.
+/// Fails if no temporary directory can be created on the disk either.
 pub fn temporary_in_memory() -> io::Result<TempDir> {
     let memory = "/dev/shm";
     match free_bytes(Path::new(memory)) >= Some(MEMORY_BYTES_MIN) {
@@ -31,7 +31,7 @@ pub fn free_bytes(dir: &Path) -> Option<u64> {
 /// The directories that an error has named.
 static KEPT: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
 
-/// The temporary directory that `dir` is in will not be removed.
+/// Keeps the temporary directory that contains `dir` from being removed.
 pub fn keep(dir: &Path) {
     KEPT.lock()
         .unwrap_or_else(PoisonError::into_inner)
@@ -51,7 +51,7 @@ impl DataDir {
         DataDir::open(named, tempfile::tempdir)
     }
 
-    /// The same, but a temporary one is in memory where possible.
+    /// Like [`DataDir::new`], but a temporary directory is in memory where possible.
     pub fn in_memory(named: Option<PathBuf>) -> anyhow::Result<DataDir> {
         DataDir::open(named, temporary_in_memory)
     }

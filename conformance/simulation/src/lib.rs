@@ -1,4 +1,4 @@
-//! Simulation: a whole cluster in one process, with faults, all of it decided by one seed.
+//! Simulates a whole cluster with faults in one process. One seed decides everything that happens.
 //!
 //! The nodes, the router and the clients are the real ones. They run on [`katakv_machines`], whose
 //! network, disks and clocks are simulated. So the same seed gives the same bytes, and every failure can be
@@ -17,18 +17,18 @@
 //!
 //! | folder | what it does |
 //! |---|---|
-//! | `plan` | what happens in a run: it follows from the seed |
+//! | `plan` | what happens in a run, as the seed decides |
 //! | `cluster` | the machines, their processes, and the faults |
-//! | `operations` | in its place: long operation of a cluster whose nodes and addresses change |
+//! | `operations` | instead of `cluster`: long operation of a cluster whose nodes and addresses change |
 //! | `workload` | random clients that get in each other's way, and a last reader when the faults are over |
 //! | `history` | what each of them asked, when, and what came back: one line of text an operation |
 //! | `checkers` | checks the answers against the guarantees, with one file for each guarantee |
 //! | `run` | one seed: runs it, and checks everything |
-//! | `replay` | in its place: a trace of the model decides what happens |
-//! | `outage` | in its place: one kind of fault, aimed at one piece of work |
+//! | `replay` | instead of `run`: a trace of the model decides what happens |
+//! | `outage` | instead of `run`: one kind of fault, aimed at one piece of work |
 //! | `watchdog` | names a seed that hangs |
 //! | `search` | many seeds: those that reach something new are continued |
-//! | `shrink` | leaves out of a failing run what it does not need |
+//! | `shrink` | leaves out the parts of a run without which it still fails |
 //! | `story` | what happened in a failing run |
 //! | `saved` | a backup to start from |
 //! | `data_dir` | temporary directories for recordings, which the other checks use, too |

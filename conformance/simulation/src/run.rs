@@ -1,4 +1,4 @@
-//! One seed: runs it, and checks everything.
+//! Runs one seed, and checks everything.
 
 use super::checkers::{self, Excuses, broken_guarantees};
 use super::cluster::{Cluster, Ended};
@@ -24,7 +24,7 @@ pub struct Run {
     pub history: Vec<Operation>,
     /// The first line of each violation names the broken guarantee.
     pub violations: Vec<String>,
-    /// How long it was on the simulated clocks.
+    /// How long the run took on the simulated clocks.
     pub time: Duration,
     /// A checksum of everything that clients were answered and that nodes have recorded.
     pub checksum: u32,
@@ -34,13 +34,13 @@ pub struct Run {
     pub skipped: usize,
     /// How many steps refine the proved protocol.
     pub refined: u64,
-    /// How many were not checked against it.
+    /// How many steps were not checked against the proved protocol.
     pub unchecked: u64,
-    /// What the servers have done.
+    /// The mechanisms that the servers have reached.
     pub reached: BTreeSet<Mechanism>,
 }
 
-/// How exact the times of a history are.
+/// The largest error of the times in a history.
 const TIME_ERROR: Duration = Duration::from_millis(100);
 
 /// Runs a seed, without what is `left_out`.
@@ -65,7 +65,7 @@ pub fn simulate(seed: &Seed, left_out: &LeftOut, record: &Path) -> (Plan, Ended)
     (plan, ended)
 }
 
-/// Checks what is left of a run: what clients were answered, and what nodes have recorded.
+/// Checks the result of a run: what the clients were answered, and what the nodes have recorded.
 pub(crate) fn examine(plan: Plan, ended: Ended, record: &Path) -> anyhow::Result<Run> {
     let Ended {
         history,
@@ -91,7 +91,9 @@ pub(crate) fn examine(plan: Plan, ended: Ended, record: &Path) -> anyhow::Result
     violations.extend(checkers::redis::check(&redis, excuses));
     violations.extend(checkers::web::check(&web, plan.ends));
     let mut unchecked = 0;
-    let (mut refined, mut transitions, mut skipped) = (0, TransitionCounts::default(), 0);
+    let mut refined = 0;
+    let mut transitions = TransitionCounts::default();
+    let mut skipped = 0;
     let known_faults = KnownFaults {
         restored: &restored(&plan.faults),
         ..KnownFaults::default()
@@ -125,7 +127,7 @@ pub fn restored(faults: &[Fault]) -> Vec<NodeId> {
     old_disks.map(|fault| NodeId(fault.machine as u8)).collect()
 }
 
-/// The same, twice: both runs must be equal, byte by byte.
+/// Runs a seed twice, and adds a violation unless both runs are equal, byte for byte.
 ///
 /// # Errors
 /// As [`run`].
@@ -133,10 +135,11 @@ pub fn run_twice(seed: &Seed, left_out: &LeftOut) -> anyhow::Result<Run> {
     Ok(compared(run(seed, left_out)?, &run(seed, left_out)?))
 }
 
-/// The first run. It has failed if the second one was different.
+/// Returns the first run, with a violation added if the second one differs.
 fn compared(mut first: Run, second: &Run) -> Run {
     if first.checksum != second.checksum {
-        let (one, other) = (first.checksum, second.checksum);
+        let one = first.checksum;
+        let other = second.checksum;
         let different = format!("broken: the same seed gives the same bytes\n{one:08x} is not {other:08x}");
         first.violations.push(different);
     }

@@ -8,10 +8,10 @@ use katakv_storage::wal::Identity;
 use std::path::PathBuf;
 use tempfile::TempDir;
 
-/// The backup is removed when this is dropped.
+/// A small backup in a temporary directory, which is removed when this is dropped.
 pub struct Saved {
     dir: TempDir,
-    /// One in each partition.
+    /// The backup's keys, one in each partition.
     pub keys: Vec<String>,
 }
 
@@ -19,7 +19,7 @@ impl Saved {
     /// The value of each key.
     pub const VALUE: &str = "saved";
 
-    /// Writes it. The caller must not be a simulated process.
+    /// Writes the backup. The caller must not be a simulated process.
     pub fn new() -> anyhow::Result<Saved> {
         let saved = Saved {
             dir: crate::data_dir::temporary_in_memory()?,

@@ -1,4 +1,4 @@
-//! Many seeds. Those whose replicas make steps of a kind that was not seen before are continued.
+//! Runs many seeds. A seed whose replicas take a new kind of step is continued with further faults.
 
 use super::plan::{FaultKind, LeftOut, Seed};
 use super::run::{Run, run, run_twice};
@@ -13,32 +13,32 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// So many seeds are chosen at a time. What they reach decides about the next ones, whatever the number of
-/// threads. The first one is run twice, and compared.
+/// How many seeds are chosen at a time. What they reach decides the next batch, so the search does not depend
+/// on the number of threads. The first seed of each batch is run twice, and compared.
 const BATCH: usize = 64;
-/// A run is continued up to so many times.
+/// How many times a run may be continued.
 const CONTINUED_MAX: usize = 3;
-/// Of so many seeds, one has faults that stay.
+/// One in this many seeds has lasting faults.
 const LASTING_ONE_IN: u64 = 3;
 
-/// And one is an operations run, which takes several times as long.
+/// One in this many seeds is an operations run, which takes several times as long.
 const OPERATIONS_ONE_IN: u64 = 10;
 
-/// And one is about the bootstrap.
+/// One in this many seeds tests the bootstrap.
 const BOOTSTRAP_ONE_IN: u64 = 7;
 
-/// And one has web applications.
+/// One in this many seeds has web applications.
 const WEB_ONE_IN: u64 = 11;
 
 /// What many runs have shown.
 #[derive(Default)]
 pub struct Findings {
     pub runs: usize,
-    /// How many of them continue another one.
+    /// How many runs continue another one.
     pub continued: usize,
-    /// The failed ones.
+    /// The runs that have failed.
     pub failed: Vec<Run>,
-    /// On the simulated clocks, all together.
+    /// The total time of all runs on the simulated clocks.
     pub simulated: Duration,
     pub took: Duration,
     pub operations: usize,
@@ -49,9 +49,9 @@ pub struct Findings {
     pub skipped: usize,
     /// How many steps refine the proved protocol.
     pub refined: u64,
-    /// How many were not checked against it.
+    /// How many steps were not checked against the proved protocol.
     pub unchecked: u64,
-    /// In how many runs the servers have done this.
+    /// For each mechanism, in how many runs the servers have reached it.
     pub reached: BTreeMap<Mechanism, usize>,
     /// How many runs had faults that stay.
     pub lasting: usize,
@@ -78,7 +78,7 @@ pub fn mixed(seed: Seed) -> Seed {
     }
 }
 
-/// As [`search`], and `mode` says what each seed is.
+/// Like [`search`], but `mode` chooses the kind of each seed.
 pub fn search_with(
     first: u64,
     count: u64,
@@ -126,8 +126,8 @@ pub fn first_failure(count: u64) -> anyhow::Result<Option<(u64, Run)>> {
     Ok(failed.map(|((run, _), seeds)| (seeds, run)))
 }
 
-/// Runs seeds on all cores. The results are in their order. The last one is the first to fail, if
-/// `until_one_fails`.
+/// Runs seeds on all cores, and returns the results in the order of the seeds. With `until_one_fails`, no
+/// further seed is started after a failure.
 fn run_all(
     seeds: &[Seed],
     left_out: &LeftOut,
@@ -135,7 +135,8 @@ fn run_all(
     until_one_fails: bool,
     progress: &ParallelProgress,
 ) -> anyhow::Result<Vec<(Run, Seed)>> {
-    let (next, end) = (AtomicUsize::new(0), AtomicUsize::new(seeds.len()));
+    let next = AtomicUsize::new(0);
+    let end = AtomicUsize::new(seeds.len());
     let runs = Mutex::new(BTreeMap::new());
     let work = || {
         loop {
@@ -149,7 +150,7 @@ fn run_all(
                 _ => run(seed, left_out),
             };
             match &mut run {
-                // Nobody asks what happened in it.
+                // Drop the history of a run that has passed, because nobody reads it.
                 Ok(run) if run.violations.is_empty() => run.history = Vec::new(),
                 _ if until_one_fails => {
                     end.fetch_min(place, Ordering::Relaxed);

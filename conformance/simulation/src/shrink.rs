@@ -1,4 +1,4 @@
-//! Leaves out of a failing run the faults and clients without which it still fails.
+//! Shrinks a failing run, by leaving out the faults and clients without which it still fails.
 
 use super::plan::{LeftOut, Part};
 use super::run::{Run, run};
@@ -27,7 +27,8 @@ fn shrink_with(
     let progress = ParallelProgress::new(RUNS_MAX, "runs");
     let mut budget = 1..=RUNS_MAX;
     let broken = broken_guarantee(&failed).to_owned();
-    let (mut smallest, mut left_out) = (failed, left_out.clone());
+    let mut smallest = failed;
+    let mut left_out = left_out.clone();
     let mut has_changed = true;
     while std::mem::take(&mut has_changed) {
         let clients = smallest.plan.clients.iter().copied().map(Part::Client);

@@ -10,7 +10,7 @@ use std::time::Duration;
 /// How many violations are reported.
 const VIOLATIONS_MAX: usize = 3;
 
-/// Something that happened.
+/// One line of a story: a fault, an event of a phase, or an operation.
 pub struct Event<'a> {
     pub time: Duration,
     pub text: String,
@@ -75,7 +75,8 @@ pub fn story(run: &Run, left_out: &LeftOut) -> String {
     if run.skipped > 0 {
         let _ = writeln!(text, "{} recorded events could not be checked.\n", run.skipped);
     }
-    let (nodes, clients) = (run.plan.nodes, run.plan.clients.len());
+    let nodes = run.plan.nodes;
+    let clients = run.plan.clients.len();
     let _ = writeln!(text, "{nodes} nodes and {clients} clients:");
     for Event {
         time, text: event, ..

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process;
 use std::time::Duration;
 
-/// The longest seeds take a few seconds of real time.
+/// After this many seconds of real time, a seed counts as hanging. The longest seeds take a few seconds.
 const SECONDS_MAX: u32 = 600;
 
 /// Runs `work`, which writes event logs to `record`. If `work` hangs, the process prints the `command` that repeats it, and

@@ -1,5 +1,6 @@
-//! What is committed stays: a write that was acknowledged at level `quorum` or `all`, and whatever a read has shown.
-//! No answer calls it lost, and no other entry takes its place. It is on as many disks as its level says.
+//! Checks that committed entries stay. An entry is known to be committed if it was acknowledged at level
+//! `quorum` or `all`, or if a read has shown it. No answer may call it lost, and no other entry may take its
+//! index. A write must also be on as many disks as its level says.
 
 use super::evidence::Evidence;
 use crate::history::{Answer, Request};

@@ -14,18 +14,18 @@ pub struct Evidence<'a> {
     pub committed: Vec<(Partition, EntryId, &'a Operation)>,
     /// Entries that an answer called lost.
     pub lost: Vec<(Partition, LostRange, &'a Operation)>,
-    /// What was seen of each key.
+    /// What the answers have shown of each key.
     pub views: Vec<View<'a>>,
-    /// The committed changes of each key that are known.
+    /// The known committed changes of each key, by log index.
     pub changes: BTreeMap<&'a Bytes, BTreeMap<Index, (&'a Op, &'a Operation)>>,
-    /// The entry of each write that is known to be in a log.
+    /// The entry of each write that is known to be in a log, by the number of its operation.
     pub entries: BTreeMap<usize, EntryId>,
-    /// The write of each value.
+    /// The operation that has written each value.
     pub writers: BTreeMap<&'a Bytes, &'a Operation>,
-    /// The writes that may have been executed, while nobody can find them in the log. Each with the first place that
-    /// it can have there.
+    /// The writes that may have been executed, but that no answer locates in the log. Each comes with the
+    /// lowest index that it can have.
     undecided: Vec<(Index, &'a Operation)>,
-    /// The epoch at each place that is known to be committed.
+    /// The epoch of each entry that is known to be committed, by partition and index.
     epochs: BTreeMap<(Partition, Index), Epoch>,
 }
 
@@ -81,7 +81,8 @@ impl<'a> Evidence<'a> {
         let Some(answer) = &operation.answer else { return };
         match (&operation.request, answer) {
             (Request::Write { transaction, level }, Ok(Answer::Written(written))) => {
-                let (partition, at) = (partition(transaction), written.at);
+                let partition = partition(transaction);
+                let at = written.at;
                 self.entries.insert(operation.number, at);
                 if *level != AckLevel::Leader || transaction.is_decided_when_applied() {
                     self.committed.push((partition, at, operation));
@@ -107,7 +108,9 @@ impl<'a> Evidence<'a> {
             }
             (Request::Get { key, .. }, Ok(Answer::Value(got))) => {
                 self.committed.push((Partition::of_key(key), got.at, operation));
-                let (version, value, index) = (got.version, got.value.as_ref(), got.at.index);
+                let version = got.version;
+                let value = got.value.as_ref();
+                let index = got.at.index;
                 self.views.push(View {
                     key,
                     version,
@@ -181,7 +184,8 @@ impl<'a> Evidence<'a> {
         });
     }
 
-    /// A value is unique. So a read of it finds the entry of its write, even if its client does not know it.
+    /// Finds the entries of writes whose clients do not know them. Each value is unique, so a read of the
+    /// value identifies the entry of its write.
     fn find_entries(&mut self) {
         for view in &self.views {
             self.committed.extend(
@@ -201,7 +205,7 @@ impl<'a> Evidence<'a> {
         for operation in self.operations {
             if let (Some(transaction), Some(Err(Error::OutcomeUnknown { at: Some(at), .. }))) =
                 (transaction(operation), &operation.answer)
-                // Otherwise a condition may have kept it from changing anything.
+                // A write with conditions may be committed and still have changed nothing.
                 && transaction.conditions.is_empty()
                 && self.fate(partition(transaction), *at) == Fate::Committed
             {
@@ -251,7 +255,8 @@ impl<'a> Evidence<'a> {
         Some((*index, op, operation))
     }
 
-    /// Where an undecided write can be in the log at first. `None` if it is found there, or is not executed.
+    /// The lowest log index that an undecided write can have. `None` if the write's entry is known, or if the
+    /// write was not executed.
     fn first_place(&self, operation: &Operation) -> Option<Index> {
         if !operation.has_unknown_outcome() || self.entries.contains_key(&operation.number) {
             return None;
@@ -260,7 +265,7 @@ impl<'a> Evidence<'a> {
         if let Some(Err(Error::OutcomeUnknown { at: Some(at), .. })) = &operation.answer {
             return (self.fate(partition, *at) != Fate::Truncated).then_some(at.index);
         }
-        // It comes after everything that was committed when it began.
+        // The write comes after everything that was committed when it began.
         let committed = self
             .committed
             .iter()

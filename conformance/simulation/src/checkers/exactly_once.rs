@@ -16,7 +16,7 @@ pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
         .collect()
 }
 
-/// Each value is unique, so it has one version.
+/// Checks that each value has only one version, that of its write. No two writes have the same value.
 fn values(evidence: &Evidence<'_>) -> Vec<String> {
     let mut violations = Vec::new();
     for view in &evidence.views {
@@ -48,7 +48,8 @@ fn values(evidence: &Evidence<'_>) -> Vec<String> {
     violations
 }
 
-/// The number of a counter is the sum of the increments before it: all that are known, and perhaps some undecided ones.
+/// Checks that a counter's value is the sum of the increments before it: all known ones, and perhaps some
+/// undecided ones.
 fn counter(evidence: &Evidence<'_>, key: &Bytes) -> Vec<String> {
     let mut numbers: Vec<(Index, i64, &Operation)> = Vec::new();
     for view in evidence.views.iter().filter(|view| view.key == key) {
@@ -93,8 +94,8 @@ fn counter(evidence: &Evidence<'_>, key: &Bytes) -> Vec<String> {
     violations
 }
 
-/// A list has the values of the extensions before it, each once: all that are known, in their order, and perhaps some
-/// undecided.
+/// Checks that a list has the value of each earlier extension once: all known ones, in their order, and
+/// perhaps some undecided ones.
 fn list(evidence: &Evidence<'_>, view: &View<'_>) -> Option<String> {
     let list = view.value.filter(|value| value.ends_with(LIST_END))?;
     let added = |op: &Op| match op {
@@ -107,7 +108,8 @@ fn list(evidence: &Evidence<'_>, view: &View<'_>) -> Option<String> {
         .undecided(view.key, view.index)
         .filter_map(added)
         .collect();
-    let (key, operation) = (view.key, view.operation);
+    let key = view.key;
+    let operation = view.operation;
     for value in list
         .split_inclusive(|byte| LIST_END.contains(byte))
         .map(Bytes::from)

@@ -1,4 +1,4 @@
-//! What the faults of a run excuse. Each excuses one replica, or the clocks, for its own span of time.
+//! What the faults of a run excuse. Each fault excuses one replica, or the clocks, for a limited time.
 //!
 //! While a clock is wrong or a leader is held up, a key may expire early or late. That is a documented limit
 //! of TTLs.
@@ -11,24 +11,25 @@ use crate::plan::{Fault, FaultKind};
 use katakv_client::client::{NodeId, Partition};
 use std::time::Duration;
 
-/// For how long after its end a fault may still be felt: packets are sent again, and clocks are compared again.
+/// How long a fault may still have effects after its end, while packets are resent and clocks are compared
+/// again.
 const AFTERMATH: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, Debug)]
 pub struct Excuses<'a> {
     /// The largest difference between two correct clocks, of nodes or of the history.
     pub drift: Duration,
-    /// How long a healthy leader needs at most until it has removed a key that is due.
+    /// The longest time that a healthy leader needs to remove a key that is due.
     pub late: Duration,
     /// The faults that end.
     pub faults: &'a [Fault],
-    /// From when on nothing of these is left, and the faults that stay.
+    /// The time from which the `faults` have no more effect, and the faults that never end.
     pub lasting: Option<(Duration, &'a [Fault])>,
 }
 
 impl Excuses<'_> {
-    /// How wrong the time can be between two moments. Several clocks may be wrong together, and the time in a log stays
-    /// ahead until the clocks have caught up. One clock that stays wrong excuses nothing.
+    /// The largest error of the time between `from` and `to`. Several clocks may be wrong together, and the
+    /// time in a log stays ahead until the clocks have caught up. One clock that stays wrong excuses nothing.
     pub(super) fn drift(&self, from: Duration, to: Duration) -> Duration {
         let error = |fault: &Fault| {
             let ahead = fault.clock_ahead(fault.ends);
@@ -37,7 +38,7 @@ impl Excuses<'_> {
         self.drift + self.faults.iter().filter_map(error).sum::<Duration>()
     }
 
-    /// For how long a leader can be held up between two moments.
+    /// The longest time for which a leader can be held up between `from` and `to`.
     pub(super) fn late(&self, from: Duration, to: Duration) -> Duration {
         let lasting = self.lasting.map_or(&[][..], |(_, faults)| faults);
         let ending = self.faults.iter().map(|fault| (fault, fault.ends - fault.begins));

@@ -1,6 +1,6 @@
 //! A key with a TTL exists for that time, and not much longer. How exact that is depends on the clocks.
 //!
-//! A linearizable read must not find a key that is long due. The others may show an old state.
+//! A linearizable read must not find a key that is long overdue. Other reads may show an old state.
 
 use super::evidence::{Evidence, View};
 use crate::history::{Read, Request};
@@ -27,8 +27,10 @@ fn contradiction(evidence: &Evidence<'_>, view: &View<'_>) -> Option<String> {
         return None;
     };
     let ttl = Duration::from_millis(*ttl_ms);
-    let (from, to) = (write.began.time, operation.ended?.time);
-    let (drift, late) = (evidence.excuses.drift(from, to), evidence.excuses.late(from, to));
+    let from = write.began.time;
+    let to = operation.ended?.time;
+    let drift = evidence.excuses.drift(from, to);
+    let late = evidence.excuses.late(from, to);
     let Some(version) = version else {
         let is_early = operation.ended?.time + drift < write.began.time + ttl;
         return (is_early && !evidence.may_be_removed(view))

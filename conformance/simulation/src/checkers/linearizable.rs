@@ -1,7 +1,7 @@
 //! Linearizable: an operation comes after everything that had ended before it began, for all clients.
 //!
-//! That holds for linearizable reads, and for writes at level `quorum` or `all`. Other writes come later than these,
-//! too, unless they are lost.
+//! That holds for linearizable reads, and for writes at level `quorum` or `all`. A write at level `leader`
+//! must also come after such operations, unless it is lost.
 
 use super::evidence::{Evidence, partition, transaction};
 use crate::history::{Answer, Operation, Read, Request};
@@ -43,7 +43,7 @@ pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
     violations
 }
 
-/// The place in the log of a linearizable read or of a committed write.
+/// The log position of a linearizable read or of a committed write.
 fn place(evidence: &Evidence<'_>, operation: &Operation) -> Option<(Partition, EntryId)> {
     match (&operation.request, &operation.answer) {
         (
@@ -54,14 +54,15 @@ fn place(evidence: &Evidence<'_>, operation: &Operation) -> Option<(Partition, E
             Some(Ok(Answer::Value(got))),
         ) => Some((Partition::of_key(key), got.at)),
         (Request::Write { transaction, .. }, _) => {
-            let (partition, at) = (partition(transaction), *evidence.entries.get(&operation.number)?);
+            let partition = partition(transaction);
+            let at = *evidence.entries.get(&operation.number)?;
             (evidence.fate(partition, at) == Fate::Committed).then_some((partition, at))
         }
         _ => None,
     }
 }
 
-/// Whether later operations must come after it.
+/// Whether operations that begin after `operation` has ended must come after it in the log.
 fn counts(operation: &Operation) -> bool {
     let is_kept = !matches!(
         operation.request,

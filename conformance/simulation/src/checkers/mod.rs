@@ -1,9 +1,9 @@
 //! Checks the answers that clients got against the store's guarantees.
 //!
-//! Nothing here looks into a node. Each write and each read has a place in its partition's log, which the answer
-//! names. So one order explains everything, or it does not, and nothing has to be searched. `evidence.rs` puts
-//! together what the answers say about the logs. Each guarantee has a checker, which is a function over that
-//! evidence, in a file of its own.
+//! No checker looks into a node. Each answer names the position of its write or read in the partition's log.
+//! So only one order can explain the answers, and no search is needed. `evidence.rs` collects what the
+//! answers say about the logs. Each guarantee has a checker in its own file, which is a function of that
+//! evidence.
 
 mod committed_stays;
 mod evidence;

@@ -21,7 +21,7 @@ pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
         .collect()
 }
 
-/// The clients that never went straight to the leader of a partition.
+/// Reports each client that never went straight to the leader of a partition.
 fn detours(evidence: &Evidence<'_>) -> Vec<String> {
     let mut fastest: BTreeMap<(u32, Partition), (f64, &Operation)> = BTreeMap::new();
     for operation in evidence.operations {
@@ -31,7 +31,7 @@ fn detours(evidence: &Evidence<'_>) -> Vec<String> {
         };
         let share = match operation.answer {
             Some(Ok(_)) => (ended.time - operation.began.time).div_duration_f64(*within),
-            // It may be fast, and says nothing about the leader.
+            // A failed request may be fast, but does not show that the client knows the leader.
             _ => f64::INFINITY,
         };
         let fastest = fastest

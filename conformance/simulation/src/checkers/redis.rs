@@ -1,9 +1,9 @@
-//! The guarantees for clients of Redis: every command, transaction and script happens at one moment, once,
-//! between its request and its answer, and those of a pipeline in their order. The rest of a pipeline does
-//! not begin long after its client has left.
+//! Checks the guarantees for Redis clients. Every command, transaction and script takes effect once, at one
+//! moment between its request and its answer. The commands of a pipeline take effect in order. The rest of a
+//! pipeline does not begin long after its client has left.
 //!
-//! These answers name no place in a log. But each key holds a number that only grows, so they say which command comes
-//! before which. That is one order, unless it has a circle.
+//! Redis answers name no log position. But each key holds a number that only grows, so the answers show which
+//! command comes before which. One order explains them all, unless these constraints form a cycle.
 
 use super::Excuses;
 use crate::history::{RedisOperation, Touch};
@@ -14,8 +14,8 @@ use std::time::Duration;
 
 pub fn check(operations: &[RedisOperation], excuses: Excuses<'_>) -> Vec<String> {
     let broken = |guarantee: &str, why: String| format!("broken: for clients of Redis, {guarantee}\n{why}");
-    let circle = circle(operations).map(|circle| {
-        let lines: Vec<String> = circle
+    let cycle = cycle(operations).map(|cycle| {
+        let lines: Vec<String> = cycle
             .iter()
             .map(|number| operations[*number].to_string())
             .collect();
@@ -36,7 +36,7 @@ pub fn check(operations: &[RedisOperation], excuses: Excuses<'_>) -> Vec<String>
     let refused = refused.map(|operation| broken("a healthy majority serves", format!("  {operation}")));
     let late = begun_late(operations, |from, to| may_look_late(excuses, from, to));
     let late = late.map(|why| broken("an abandoned pipeline ends", why));
-    circle
+    cycle
         .into_iter()
         .chain(twice)
         .chain(late)
@@ -44,8 +44,8 @@ pub fn check(operations: &[RedisOperation], excuses: Excuses<'_>) -> Vec<String>
         .collect()
 }
 
-/// Whether a fault between two moments may make a command look late. The network may have kept the server from hearing of its
-/// client.
+/// Whether a fault between `from` and `to` may make a command look late. The network may have kept the server
+/// from noticing that its client had left.
 fn may_look_late(excuses: Excuses<'_>, from: Duration, to: Duration) -> bool {
     use FaultKind::{ConnectionReset, CutLink, Isolation, PacketLoss, Pause, SlowNetwork};
     let kinds = [
@@ -62,7 +62,8 @@ fn may_look_late(excuses: Excuses<'_>, from: Duration, to: Duration) -> bool {
         .iter()
         .chain(excuses.lasting.into_iter().flat_map(|(_, faults)| faults));
     let faults = &Vec::from_iter(faults.filter(misleads).cloned());
-    let (late, lasting) = (Duration::ZERO, None);
+    let late = Duration::ZERO;
+    let lasting = None;
     !Excuses {
         late,
         faults,
@@ -73,10 +74,11 @@ fn may_look_late(excuses: Excuses<'_>, from: Duration, to: Duration) -> bool {
     .is_zero()
 }
 
-/// An addition of an abandoned pipeline that was executed, although the one before it, in another partition, was still
-/// missing long after the client had left. If a full disk has refused that one, it is missing although it was not under way.
-/// That case is excused. As the manual says, the one write of an abandoned pipeline that is under way may
-/// take effect.
+/// Finds an increment of an abandoned pipeline that began too late. Such an increment was executed although
+/// the previous one, in another partition, was still missing long after the client had left.
+///
+/// As the manual says, the one write of an abandoned pipeline that is under way may take effect. A previous
+/// increment that a full disk has refused is excused, because it is missing without being under way.
 fn begun_late(
     operations: &[RedisOperation],
     is_excused: impl Fn(Duration, Duration) -> bool,
@@ -99,14 +101,16 @@ fn begun_late(
         let (before, key) = before.zip(key).filter(|(one, other)| {
             Partition::of_key(one.as_bytes()) != Partition::of_key(other.as_bytes())
         })?;
-        let (missing, found) = (reads(before, 0).pop()?, *reads(key, 1).first()?);
+        let missing = reads(before, 0).pop()?;
+        let found = *reads(key, 1).first()?;
         let is_late = missing.began.time >= left.time + RedisOperation::NOTICED_WITHIN;
         (is_late && !is_excused(pair[0].began.time, found.answer.as_ref()?.0.time))
             .then(|| format!("  {}\n  {}\n  {missing}\n  {found}", pair[0], pair[1]))
     })
 }
 
-/// For each key of an operation that has an answer: the number that it has found or made, and whether it has made it.
+/// For each key of an answered operation: the key, the number that the operation has read or written, and
+/// whether it has written that number.
 fn numbers(operation: &RedisOperation) -> impl Iterator<Item = (&str, i64, bool)> {
     let answer = operation
         .answer
@@ -122,7 +126,8 @@ fn numbers(operation: &RedisOperation) -> impl Iterator<Item = (&str, i64, bool)
     })
 }
 
-/// A number that two operations have made, or that is higher than all additions that may have happened.
+/// Finds a number that two operations have written, or that exceeds the count of the increments that may have
+/// happened.
 fn executed_twice(operations: &[RedisOperation]) -> Option<String> {
     let mut additions: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
     for operation in operations {
@@ -163,9 +168,10 @@ fn executed_twice(operations: &[RedisOperation]) -> Option<String> {
     None
 }
 
-/// Operations of which each must come before the next one, and the last one before the first.
-fn circle(operations: &[RedisOperation]) -> Option<Vec<usize>> {
-    // In each of these orders, an operation comes before all whose place is higher than the one that it leaves.
+/// Finds a cycle: operations of which each must come before the next one, and the last one before the first.
+fn cycle(operations: &[RedisOperation]) -> Option<Vec<usize>> {
+    // In each of these orders, an operation has a start and an end position. It comes before every operation
+    // whose start is higher than its end.
     let mut orders: BTreeMap<_, Vec<(usize, [i64; 2])>> = BTreeMap::new();
     for (number, operation) in operations.iter().enumerate() {
         let Some((ended, Ok(_))) = operation.answer else {
@@ -178,7 +184,7 @@ fn circle(operations: &[RedisOperation]) -> Option<Vec<usize>> {
             add((key, 0), [2 * value + i64::from(!has_made); 2]);
         }
     }
-    // Between the operations stands a chain of points for each order. So there are few edges.
+    // Link the operations through a chain of extra nodes for each order, so that the graph has few edges.
     let mut next: Vec<Vec<usize>> = vec![Vec::new(); operations.len()];
     for order in orders.values() {
         let mut places: Vec<i64> = order.iter().map(|(_, [_, leaves])| *leaves).collect();
@@ -204,14 +210,16 @@ fn circle(operations: &[RedisOperation]) -> Option<Vec<usize>> {
             free.extend((waits_for[*after] == 0).then_some(*after));
         }
     }
-    // What still waits is on a circle, or behind one.
+    // After the topological sort, a node that still waits is on a cycle, or comes after one.
     let mut left = (0..operations.len()).filter(|number| waits_for[*number] > 0);
-    left.find_map(|start| way_back(&next, start, operations.len()))
+    left.find_map(|start| shortest_cycle(&next, start, operations.len()))
 }
 
-/// The way from `start` to itself that has the fewest operations. They are the first `operations` nodes.
-fn way_back(next: &[Vec<usize>], start: usize, operations: usize) -> Option<Vec<usize>> {
-    let (mut came_from, mut queue) = (BTreeMap::new(), VecDeque::from([start]));
+/// Finds the cycle through `start` that has the fewest operations. The first `operations` nodes of the graph
+/// are operations.
+fn shortest_cycle(next: &[Vec<usize>], start: usize, operations: usize) -> Option<Vec<usize>> {
+    let mut came_from = BTreeMap::new();
+    let mut queue = VecDeque::from([start]);
     while !came_from.contains_key(&start) {
         let node = queue.pop_front()?;
         for after in next[node].iter().copied() {
@@ -255,9 +263,9 @@ mod tests {
     #[test]
     fn a_pipeline_that_goes_back_in_time_is_a_circle() {
         for answers in [[0, 0, 0], [0, 0, 1], [0, 1, 1], [1, 0, 1]] {
-            assert_eq!(circle(&pipeline(answers)), None, "{answers:?}");
+            assert_eq!(cycle(&pipeline(answers)), None, "{answers:?}");
         }
-        assert_eq!(circle(&pipeline([0, 1, 0])), Some(vec![2, 3, 4, 1]));
+        assert_eq!(cycle(&pipeline([0, 1, 0])), Some(vec![2, 3, 4, 1]));
     }
 
     #[test]
@@ -352,7 +360,7 @@ mod tests {
             }
             let operations = history.redis_operations();
             let found = (
-                circle(&operations).is_some(),
+                cycle(&operations).is_some(),
                 executed_twice(&operations).is_some(),
             );
             assert_eq!(found, (is_circle, is_twice), "{answers:?}");

@@ -1,5 +1,5 @@
-//! A page has keys of its scan only, in order, and continues where the cursor says, in the same state or a later one.
-//! Whether a key is missing is checked in `states`: a page also says which keys do not exist.
+//! Checks that a page has only keys of its scan, in order, and continues at the cursor, in the same state or
+//! a later one. `states` checks for missing keys, because a page also says which keys do not exist.
 
 use super::evidence::Evidence;
 use crate::history::{Answer, Request};

@@ -1,5 +1,5 @@
-//! While one node is sick for good and the others are healthy, every operation succeeds within a bound, and no session
-//! reads a state that is older than that.
+//! Checks that a healthy majority serves. While one node has a lasting fault and the others are healthy,
+//! every operation succeeds within [`BOUND`], and no session reads a state that is older than that bound.
 
 use super::evidence::{Evidence, partition};
 use crate::history::{Answer, Operation, Read, Request};
@@ -29,10 +29,11 @@ pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
     checked.filter_map(violation).collect()
 }
 
-/// When an operation has to be answered, if it falls into the time of the faults that stay. Each of them may hold it
-/// up anew.
+/// The time by which `operation` must be answered, if it falls into the phase of the lasting faults. The
+/// onset of each of these faults may hold it up again.
 fn deadline(evidence: &Evidence<'_>, operation: &Operation) -> Option<Duration> {
-    let (began, ended) = (operation.began.time, operation.ended?.time);
+    let began = operation.began.time;
+    let ended = operation.ended?.time;
     let (calm_since, faults) = evidence.excuses.lasting?;
     // A move is no excuse.
     let onset = faults
@@ -43,14 +44,15 @@ fn deadline(evidence: &Evidence<'_>, operation: &Operation) -> Option<Duration> 
     (calm_since <= began && deadline <= faults[0].ends).then_some(deadline)
 }
 
-/// Whether it may be the write at level `leader` of a client that had no id yet, which a leader took as it fell sick or
-/// ended. Such a write is sent only once. One that has an id is undecided only after the client's whole timeout.
+/// Whether `operation` may be a write at level `leader` from a client that had no id yet, which a leader
+/// accepted as it became faulty or ended. Such a write is sent only once. A write with an id is undecided
+/// only after the client's whole timeout.
 fn may_lack_an_id(evidence: &Evidence<'_>, operation: &Operation) -> bool {
     let faults = evidence.excuses.lasting.map_or(&[][..], |(_, faults)| faults);
     let began = operation.began.time;
     let is_given_up_at_once = operation.ended.is_some_and(|ended| ended.time < began + BOUND);
     let may_interfere = |fault: &&Fault| {
-        // These end their node at any time, again and again.
+        // These faults end their node's process repeatedly, at any time.
         let recurs = matches!(fault.kind, FaultKind::FailingDisk | FaultKind::DamagedTable);
         fault.begins.abs_diff(began) < BOUND || (recurs && fault.is_active(began) && is_given_up_at_once)
     };
@@ -67,7 +69,7 @@ fn may_lack_an_id(evidence: &Evidence<'_>, operation: &Operation) -> bool {
             .any(|fault| fault.kind != FaultKind::Move)
 }
 
-/// A write that a session's read does not include, although it was committed long before.
+/// Finds a write that a session's read does not include, although it was committed long before.
 fn missed_write<'a>(evidence: &Evidence<'a>, read: &Operation) -> Option<&'a Operation> {
     let (
         Request::Get {

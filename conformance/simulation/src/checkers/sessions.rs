@@ -1,13 +1,13 @@
-//! A session reads everything that it has seen, or LOST: its own writes, those of merged sessions, and no state that
-//! is older than an earlier one. LOST comes only for what was seen, and in time: at the second use of the partition
-//! at the latest, or when the session is confirmed.
+//! Checks that a session reads everything that it has seen, or gets `LOST`. It reads its own writes and those
+//! of merged sessions, and never an older state than before. `LOST` is reported only for what the session has
+//! seen, and in time: no later than the second use of the partition, or when the session is confirmed.
 
 use super::evidence::{Evidence, partition};
 use crate::history::{Answer, Operation, Read, Request};
 use katakv_client::client::{EntryId, Error, Fate, Partition};
 use std::collections::BTreeMap;
 
-/// What a session has seen of each partition, and who told it.
+/// The entries that a session has seen of each partition, each with the operation that showed it.
 type Seen<'a> = BTreeMap<(Partition, EntryId), &'a Operation>;
 
 pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
@@ -80,7 +80,7 @@ pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
     violations
 }
 
-/// A read shows a state that includes everything that the session has seen of the partition.
+/// Checks that a read's state includes everything that the session has seen of the partition.
 fn read<'a>(
     seen: &mut Seen<'a>,
     partition: Partition,
@@ -106,8 +106,8 @@ fn read<'a>(
     violation
 }
 
-/// Before a write, the client finds out whether what it has seen of earlier epochs is lost. What it has seen of the
-/// newest epoch may be lost without its knowledge, until it uses the partition again.
+/// Checks that before a write, the client has found out whether what it has seen of earlier epochs is lost.
+/// What it has seen of the newest epoch may be lost without its knowledge, until it uses the partition again.
 fn write<'a>(
     seen: &mut Seen<'a>,
     partition: Partition,

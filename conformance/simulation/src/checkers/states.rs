@@ -1,6 +1,6 @@
-//! Each read shows the committed state that it names: for each key the last change before that place in the log,
-//! and nothing that was not written. That holds for stale reads, for pages of scans, and for the conditions of
-//! transactions, too.
+//! Checks that each read shows the committed state that it names: for each key the last change up to that log
+//! position, and nothing that was not written. This also holds for stale reads, for pages of scans, and for
+//! the conditions of transactions.
 
 use super::evidence::{Evidence, View};
 use katakv_client::client::{Index, Op};
@@ -40,7 +40,7 @@ fn contradiction(evidence: &Evidence<'_>, view: &View<'_>) -> Option<String> {
     } = *view;
     let last = evidence.last_change(key, index);
     let Some(version) = version else {
-        // Keys with a TTL: see `expiry`.
+        // `expiry` checks the keys that have a TTL.
         let (_, Op::Put { .. } | Op::Increment { .. } | Op::Extend { .. }, change) = last? else {
             return None;
         };
@@ -57,7 +57,7 @@ fn contradiction(evidence: &Evidence<'_>, view: &View<'_>) -> Option<String> {
                 | Op::PutWithTtl { value: written, .. }
                 | Op::Replace { value: written, .. } => value.is_none_or(|value| value == written),
                 Op::Delete { .. } => false,
-                // See `exactly_once`.
+                // `exactly_once` checks the values of counters and lists.
                 Op::Increment { .. } | Op::Extend { .. } => true,
             };
             (!is_right)
@@ -66,7 +66,8 @@ fn contradiction(evidence: &Evidence<'_>, view: &View<'_>) -> Option<String> {
         _ => {
             let may_be_it = |op: &Op| match op {
                 Op::Delete { .. } => false,
-                // A client that reads its value finds it in the log.
+                // If the view had this write's value, the write would be located in the log, and not
+                // undecided.
                 Op::Put { .. } | Op::PutWithTtl { .. } | Op::Replace { .. } => value.is_none(),
                 Op::Increment { .. } | Op::Extend { .. } => true,
             };

@@ -5,7 +5,7 @@ use crate::history::{WebAction, WebAnswer, WebRequest};
 use katakv_client::client::Partition;
 use std::time::Duration;
 
-/// The violations. No request may fail that begins at `calm_from` or later.
+/// Returns the violations. A request that begins at `calm_from` or later must not fail.
 pub fn check(requests: &[WebRequest], calm_from: Duration) -> Vec<String> {
     let violation = |request: &WebRequest| {
         let own = || Vec::from_iter(requests.iter().filter(|other| other.user == request.user));
@@ -54,7 +54,7 @@ fn was_told(own: &[&WebRequest], key: &str, read: &WebRequest) -> bool {
     between.any(|it| matches!(&it.answer, WebAnswer::Lost(partitions) if partitions.contains(&partition)))
 }
 
-/// Whether a write of this user to `partition` is lost that was acknowledged before `report`.
+/// Whether this user has lost a write to `partition` that was acknowledged before `report`.
 fn has_lost(own: &[&WebRequest], partition: Partition, report: &WebRequest) -> bool {
     lost_writes(own)
         .any(|(key, write)| Partition::of_key(key.as_bytes()) == partition && write.ended < report.began)

@@ -11,21 +11,22 @@ use std::path::Path;
 use std::time::Duration;
 use tokio::sync::oneshot;
 
-/// Every clock began here: 2026-01-01.
+/// The Unix time at which every clock starts: 2026-01-01.
 const EPOCH: Duration = Duration::from_secs(1_767_225_600);
-/// How long a disk takes at most whose power is about to fail: so the log and the tables overtake each other.
+/// The maximum latency of a disk whose power is about to fail. It lets the writes of the log and of the
+/// tables overtake each other.
 const AIMED_DISK_MAX: Duration = Duration::from_millis(150);
-/// How wrong a wrong clock is.
+/// The error of a wrong clock.
 const DAY: Duration = Duration::from_secs(86_400);
-/// For how long a node may run on with damage that it has met, and has not reported.
-const DAMAGE_ENDS_IT: Duration = Duration::from_secs(1);
-/// How often a failing disk refuses.
+/// How long a node may keep running after it has met damage, without reporting it.
+const UNREPORTED_DAMAGE_MAX: Duration = Duration::from_secs(1);
+/// The highest probability that a failing disk refuses a write, or that a read meets a damaged table.
 const DISK_FAILURES_MAX: f64 = 0.1;
-/// How long systemd waits until it starts a process again that has ended.
+/// How long systemd waits before it restarts a process that has ended.
 const RESTART: Duration = Duration::from_millis(100);
 
-/// How long the log of a node may be once the faults are over. Several checkpoints fit into one segment, and a large value takes
-/// another one.
+/// How many segments a node's log may have once the faults are over. Several checkpoints fit into one
+/// segment, and a large value takes another one.
 pub const SEGMENTS_MAX: u64 = 4;
 
 const HAS_ROOM: &str = "the system has room for a process";
@@ -35,7 +36,8 @@ const HAS_ROOM: &str = "the system has room for a process";
 pub enum Role {
     Node,
     Router,
-    /// Half of the clients. The first ones ask the nodes, the others the router.
+    /// An application with half of the clients. The clients of the first one ask the nodes, and the others
+    /// ask the router.
     Application {
         first: bool,
     },
@@ -57,34 +59,34 @@ impl Role {
 pub struct Host {
     pub machine: Machine,
     pub role: Role,
-    /// How often its process was started.
+    /// How many processes have been started on this machine.
     pub starts: u32,
-    /// How long each sync of its log takes, if that is slow and steady.
+    /// A fixed latency that is added to each sync of the log.
     pub sync_takes: Duration,
-    /// The same for each page of a snapshot.
+    /// A fixed latency that is added to each page of a snapshot.
     pub page_takes: Duration,
     process: Option<Process<Result<(), ServeError>>>,
-    /// Dropped to end the process in good order.
+    /// Dropping this shuts the process down gracefully.
     stop: Option<Stop>,
     paused: Duration,
     starts_at: Duration,
-    /// A copy of its disk.
+    /// An earlier copy of the disk, for a rollback.
     copy: Option<Disk>,
     disk: DiskConditions,
-    /// For how long its process has run on after it has met damage.
+    /// How long the process has kept running since it met damage.
     since_damage: Duration,
-    /// Its disk has refused writes since the process started, which may notice it later.
+    /// Whether the disk may have refused writes since the process started. The process may notice that later.
     may_have_failed: bool,
-    /// A bit of its log has changed, and its node has not noticed it yet.
+    /// Whether a bit of the log has flipped that the node must notice, and has not noticed yet.
     is_damaged: bool,
-    /// The same, where it need not notice.
+    /// Whether the log has any damage, including damage that the node need not notice.
     may_be_damaged: bool,
 }
 
-/// Ends a process in good order when it is dropped.
+/// Shuts a process down gracefully when it is dropped.
 pub struct Stop(#[allow(dead_code, reason = "dropping it is what counts")] oneshot::Sender<()>);
 
-/// What ends a process, and what it waits for.
+/// Returns a shutdown handle, and the future that completes when the handle is dropped.
 pub fn stop() -> (Stop, impl Future<Output = ()> + Send + 'static) {
     let (stop, stopped) = oneshot::channel();
     let stopped = async {
@@ -115,7 +117,7 @@ impl Host {
         }
     }
 
-    /// `katakv init`.
+    /// Initializes the data directory, as `katakv init` does.
     pub fn initialize(&mut self, config: ServerConfig) {
         self.command(move || Driver::init_with(&config.data, config.driver(), Default::default()));
         (self.is_damaged, self.may_be_damaged) = (false, false);
@@ -129,15 +131,16 @@ impl Host {
         });
     }
 
-    /// `katakv rebuild`.
+    /// Prepares the data directory for a rebuild, as `katakv rebuild` does.
     pub fn rebuild(&mut self, config: ServerConfig) {
-        // Another one for each rebuild.
+        // The count of starts gives each rebuild a different id.
         let id = u64::from(self.starts);
         self.command(move || Driver::rebuild(&config.data, config.driver(), id));
         (self.is_damaged, self.may_be_damaged) = (false, false);
     }
 
-    /// What an operator does on this machine while its node does not run. It may be repeated until the disk accepts it.
+    /// Runs an operator's command on this machine while its node is down. The disk is made healthy first,
+    /// because an operator would repeat the command until the disk accepts it.
     pub fn command<T: Send + 'static>(
         &mut self,
         work: impl FnOnce() -> Result<T, OpenError> + Send + 'static,
@@ -151,7 +154,8 @@ impl Host {
         }
     }
 
-    /// `katakv check-data`, when nothing has happened for a while. Returns what is wrong.
+    /// Kills the node and checks its disk, as `katakv check-data` does. The node must have been idle for a
+    /// while. Returns what is wrong.
     pub fn check_data(&mut self) -> Option<String> {
         if self.is_damaged {
             return Some("it has not noticed that a bit of its log changed".into());
@@ -176,7 +180,7 @@ impl Host {
             })
     }
 
-    /// Looks at the log of a killed node. Returns what is wrong: a log that was repaired ends with its last
+    /// Inspects the log of a killed node, and returns what is wrong. A repaired log must end with its last
     /// record, until the power fails again.
     pub fn check_log(&mut self) -> Option<String> {
         if self.role != Role::Node || self.is_damaged || self.machine.may_have_torn_files() {
@@ -237,21 +241,22 @@ impl Host {
         self.copy = Some(self.machine.disk().expect("the disk can be read"));
     }
 
-    /// The disk goes back to the copy. Returns what is wrong.
+    /// Rolls the disk back to its copy. Returns a problem if the node does not notice that its files are a
+    /// copy.
     pub fn restore_disk(&mut self) -> Option<String> {
         self.kill();
         let copy = self.copy.take()?;
         self.machine.restore(&copy).expect("the disk is empty");
         let accepted = self.machine.run(|| Driver::check_directory(DATA.as_ref()));
-        // As if it had happened below the file system, where the node cannot see it.
+        // Make the rollback invisible to the node, as if it had happened below the file system.
         self.command(|| Driver::accept_moved(DATA.as_ref()));
         accepted
             .ok()
             .map(|()| "it would start from a copy of its files".into())
     }
 
-    /// Changes a bit of the log: the place is a share of its length. In the last write that looks as if the power had
-    /// failed.
+    /// Flips a bit of the log. `place` is the bit's position, as a share of the log's length. A flip in the
+    /// last write looks like the result of a power failure.
     pub fn flip_bit(&mut self, in_last_write: bool, place: f64) {
         let log = Path::new(DATA).join("wal");
         if let Some(file) = self.machine.flip_bit(&log, in_last_write, place) {
@@ -278,14 +283,16 @@ impl Host {
         harmed.expect("the disk is healthy");
     }
 
-    /// Makes disk and clock as the active faults of this machine say. `stops`: the disk finishes no write any more.
+    /// Sets the disk's conditions and the clock according to this machine's `active` faults. With `stops`,
+    /// the disk finishes no more writes.
     pub fn set_conditions<'a>(
         &mut self,
         active: impl Iterator<Item = &'a Fault>,
         stops: bool,
         now: Duration,
     ) {
-        let (mut disk, mut time) = (DiskConditions::HEALTHY, EPOCH + now);
+        let mut disk = DiskConditions::HEALTHY;
+        let mut time = EPOCH + now;
         for fault in active {
             let mut slow_down = |to: Option<Duration>| {
                 for work in fault.disk_work() {
@@ -324,18 +331,20 @@ impl Host {
         self.disk = disk;
     }
 
-    /// After the process has run for `time`: whether it has just gone on for too long with damage that it has not reported. A
-    /// slow disk holds up its end.
+    /// Notes that the process has run for `time`, and returns whether it has just exceeded the limit for
+    /// running with unreported damage. Time with a slow disk does not count, because such a disk delays the
+    /// exit.
     pub fn ignores_damage(&mut self, time: Duration) -> bool {
         let is_fast = self.disk.latency_max == DiskConditions::HEALTHY.latency_max;
         if !(is_fast && self.is_running() && self.machine.hides_damage()) {
             return false;
         }
         self.since_damage += time;
-        self.since_damage == DAMAGE_ENDS_IT
+        self.since_damage == UNREPORTED_DAMAGE_MAX
     }
 
-    /// Runs its process for so long. Returns its result if it ends: `None` in it means that it has panicked.
+    /// Runs the process for `time`. Returns `None` unless it ends, `Some(None)` if it panics, and otherwise
+    /// its result.
     pub fn run(&mut self, time: Duration) -> Option<Option<Result<(), ServeError>>> {
         let process = self.process.as_ref()?;
         let paused = std::mem::take(&mut self.paused);
@@ -346,7 +355,7 @@ impl Host {
         has_ended.then(|| self.process.take().and_then(Process::result))
     }
 
-    /// What an operator does about a process that has ended. Fails if it had no reason to end.
+    /// Handles a process that has ended, as an operator would. Fails if the process had no reason to end.
     pub fn ended(
         &mut self,
         result: Option<Result<(), ServeError>>,

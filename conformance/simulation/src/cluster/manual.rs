@@ -60,7 +60,7 @@ impl Cluster<'_> {
         }
     }
 
-    /// The faults, the servers' mechanisms and the random clients' operations so far, in order.
+    /// Lists the faults, the servers' mechanisms and the random clients' operations so far, in order of time.
     pub fn timeline(&self) -> String {
         let name = |machine| name(machine, self.plan.nodes);
         let mut events = Vec::new();

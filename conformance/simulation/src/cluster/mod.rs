@@ -1,7 +1,7 @@
 //! A whole cluster on simulated machines: nodes, a router, clients, an operator, and the faults of a plan.
 //!
-//! Everything runs on one thread, in steps: each process works for one step of its own time, then the network
-//! carries what they have sent.
+//! Everything runs on one thread, in steps. In a step, each process runs for that long on its own clock, and
+//! then the network carries what the processes have sent.
 //!
 //! - `step.rs`: one such step;
 //! - `host.rs`: a machine, and what has happened to it;
@@ -55,24 +55,24 @@ pub struct Cluster<'a> {
     pub now: Duration,
     /// How long a packet between the router and a node takes, if they are far apart.
     pub router_distance: Option<Duration>,
-    /// When which machine has reached a mechanism.
+    /// Each mechanism that a machine has reached, with the time and the machine.
     pub reached: Vec<(Duration, usize, Mechanism)>,
-    /// Which faults have begun, and which of them have ended.
+    /// Whether each fault of the plan has begun. The next field says whether it has ended.
     begun: Vec<bool>,
     ended: Vec<bool>,
-    /// What must not happen to any process.
+    /// Descriptions of what went wrong in any process.
     problems: Vec<String>,
 }
 
-/// What is left of a run.
+/// The result of a run that has ended.
 pub struct Ended {
     pub history: History,
     /// How many acknowledged writes were read back without being part of the history.
     pub read_back: usize,
     pub problems: Vec<String>,
-    /// How long it was on the simulated clocks.
+    /// How long the run took on the simulated clocks.
     pub time: Duration,
-    /// What the servers have done.
+    /// The mechanisms that the servers have reached.
     pub reached: BTreeSet<Mechanism>,
 }
 
@@ -88,7 +88,7 @@ pub fn name(machine: usize, nodes: usize) -> String {
 }
 
 impl<'a> Cluster<'a> {
-    /// The machines of a plan. The disks of the nodes are initialized, and nothing runs yet.
+    /// Creates the machines of a plan, and initializes the disks of the nodes. Nothing runs yet.
     pub fn new(plan: &Plan, record: &'a Path) -> Cluster<'a> {
         let mut rng = StdRng::seed_from_u64(plan.seed.first());
         let seeds: Vec<u64> = (0..plan.nodes + 4).map(|_| rng.random()).collect();
@@ -160,7 +160,8 @@ impl<'a> Cluster<'a> {
             .extend(problem.map(|problem| format!("n{node}: {problem}")));
     }
 
-    /// The faults are over. Everything must be answered in bounded time.
+    /// Waits for the clients to end after the last fault, and runs the final reader. Everything must be
+    /// answered in bounded time.
     fn read_final_state(&mut self) {
         let end = self.now + RECOVERED;
         while self.now < self.plan.ends + RECOVERY || self.hosts.iter().any(Host::is_application) {
@@ -179,7 +180,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// The clients have left, so every budget must return to zero.
+    /// Waits until every budget is back at zero, as it must be once the clients have left.
     fn await_budgets(&mut self) {
         let end = self.now + RECOVERED;
         for number in 0..self.hosts.len() {
@@ -195,7 +196,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Finds out why nobody answers.
+    /// Adds the cluster's status to the problems, to explain why nobody answers.
     fn ask_for_status(&mut self) {
         let found = Arc::<Mutex<Vec<String>>>::default();
         let ask = process::status(Target::Nodes(self.nodes.clone()), Arc::clone(&found));
@@ -210,7 +211,9 @@ impl<'a> Cluster<'a> {
     fn step(&mut self) {
         self.begin_and_end_faults();
         (0..self.hosts.len()).for_each(|number| self.start_if_due(number));
-        let (began, router, distance) = (self.now, self.plan.nodes, self.router_distance);
+        let began = self.now;
+        let router = self.plan.nodes;
+        let distance = self.router_distance;
         let link = |from: usize, to: usize, _: &mut StdRng| {
             let is_far = from != to && from.max(to) == router;
             distance.filter(|_| is_far).map(Fate::Arrives)
@@ -301,7 +304,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// The operator does one thing at a time, and gives up the last one.
+    /// Runs `main` on the operator's machine. The operator does one thing at a time, so this aborts the
+    /// previous command.
     pub fn operate(&mut self, main: Main) {
         self.hosts
             .last_mut()
@@ -314,7 +318,7 @@ impl<'a> Cluster<'a> {
         let host = &mut self.hosts[fault.machine];
         match fault.kind {
             FaultKind::LostDisk => {
-                // Another fault may have ended meanwhile, and put something there.
+                // Another fault may have ended meanwhile, and written to the disk.
                 host.machine.replace_disk();
                 match fault.is_taken_for_new() {
                     true => host.initialize(config),
@@ -351,7 +355,8 @@ impl<'a> Cluster<'a> {
     }
 
     fn start_if_due(&mut self, number: usize) {
-        let (host, now) = (&self.hosts[number], self.now);
+        let host = &self.hosts[number];
+        let now = self.now;
         let is_node = number < self.plan.nodes;
         let prevents = |fault: &Fault| {
             fault.pauses(number, now) || fault.is_active(now) && fault.keeps_down(number, is_node, now)
@@ -393,7 +398,7 @@ impl<'a> Cluster<'a> {
                 else {
                     return;
                 };
-                // After a restart they are other clients.
+                // A restarted application has new clients, with different numbers.
                 let clients = self
                     .plan
                     .clients
@@ -402,7 +407,7 @@ impl<'a> Cluster<'a> {
                 let clients = clients.map(|client| client + 100 * host.starts).collect();
                 let mut habits = Habits::USUAL;
                 if self.plan.lasting_from.is_some() {
-                    // The third level needs the sick node.
+                    // Level `all` would need the faulty node.
                     habits.levels = &[AckLevel::Leader, AckLevel::Quorum];
                 }
                 self.clients(clients, habits, time)
@@ -420,7 +425,8 @@ impl<'a> Cluster<'a> {
             Target::Router(process::address(router)),
         ];
         let mut redis = vec![process::redis_address(router); 2];
-        // Where faults stay, every command must succeed. So no client asks a node that may be the sick one.
+        // During lasting faults every command must succeed, so no client asks a node that may be the faulty
+        // one.
         if self.plan.lasting_from.is_none() {
             redis.push(process::redis_address(&self.hosts[0].machine));
         }

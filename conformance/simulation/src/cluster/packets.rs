@@ -9,9 +9,9 @@ use std::time::Duration;
 
 /// The longest time that slow packets take.
 const SLOW_PACKET_MAX: Duration = Duration::from_millis(300);
-/// What share of the packets is lost at most.
+/// The largest share of packets that `PacketLoss` drops.
 const LOSS_MAX: f64 = 0.2;
-/// At what share of its packets a connection stalls at most.
+/// The largest share of packets at which a connection stalls.
 const STALLS_MAX: f64 = 0.3;
 
 pub(crate) fn machine(address: IpAddr) -> usize {
@@ -44,7 +44,8 @@ pub(crate) fn fate(
             }
             FaultKind::LateConnection => {
                 if fault.machine == from && rng.random_bool(fault.severity * STALLS_MAX) {
-                    let (share, until) = (rng.random(), fault.ends);
+                    let share = rng.random();
+                    let until = fault.ends;
                     return Fate::Stalls { share, until };
                 }
                 false

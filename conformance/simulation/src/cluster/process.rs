@@ -35,23 +35,24 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
 pub const CLUSTER: ClusterId = ClusterId(1);
-/// Where servers listen.
+/// The port on which servers listen.
 pub const PORT: u16 = 7;
 const REDIS_PORT: u16 = 8;
 pub const HTTP_PORT: u16 = 9;
-/// So small that logs are compacted all the time, and a node that is away for a moment needs a snapshot.
+/// This is so small that logs are compacted all the time, and a node that is away for a moment needs a
+/// snapshot.
 const CHECKPOINT_BYTES: u64 = 4 << 10;
 /// How many workers the nodes have, in turn. With `WORKERS_MAX` and more than three nodes, some workers have
 /// no partition.
 const WORKERS: [NonZeroUsize; 3] = [NonZeroUsize::MIN, WORKERS_MAX, NonZeroUsize::new(2).unwrap()];
-/// So that every append fits into the smallest segment.
+/// This is small enough for every append to fit into the smallest segment.
 const APPEND_BYTES_MAX: u32 = 4 << 10;
-/// The limit of some moves. They take a second or so.
+/// The rate limit of some moves, which then take about a second.
 const MOVE_BYTES_PER_SECOND: u64 = 2 << 10;
 
 const RECORD_BYTES_MAX: u64 = 1 << 30;
 
-/// What runs, and how it ends.
+/// The main function of a simulated process.
 pub type Main = Pin<Box<dyn Future<Output = Result<(), ServeError>> + Send>>;
 
 pub fn address(machine: &Machine) -> SocketAddr {
@@ -95,7 +96,7 @@ pub fn node_config(number: usize, nodes: &Nodes, plan: &Plan, record: &Path) -> 
     config
 }
 
-/// `katakv serve`.
+/// Runs a node, as `katakv serve` does.
 pub fn node(
     config: ServerConfig,
     settings: &Settings,
@@ -123,7 +124,7 @@ pub fn router_config(listen: SocketAddr, nodes: Nodes) -> RouterConfig {
     }
 }
 
-/// `katakv router`.
+/// Runs a router, as `katakv router` does.
 pub fn router(
     listen: SocketAddr,
     nodes: Nodes,
@@ -142,7 +143,7 @@ pub fn router(
     })
 }
 
-/// Whom clients ask.
+/// The servers to which a client connects.
 #[derive(Clone)]
 pub enum Target {
     Nodes(Nodes),
@@ -159,13 +160,14 @@ impl Target {
     }
 }
 
-/// How long a linearizable read takes that makes no detour: the leader asks its followers before it answers.
+/// How long a linearizable read takes if it goes straight to the leader, which asks its followers before it
+/// answers.
 pub fn read_takes(is_routed: bool) -> Duration {
     STEP * if is_routed { 6 } else { 4 }
 }
 
-/// An application with several clients, which end after `time`. Those with even numbers ask the first of `targets`, and those
-/// of Redis connect to `redis`.
+/// An application with several clients, which end after `time`. Clients with even numbers ask the first of
+/// `targets`, and Redis clients connect to `redis`.
 pub fn clients(
     numbers: Vec<u32>,
     (targets, redis): ([Target; 2], Vec<SocketAddr>),
@@ -178,7 +180,8 @@ pub fn clients(
         let mut clients = JoinSet::new();
         for number in numbers {
             let target = targets[number as usize % 2].clone();
-            let (redis, history) = (redis.clone(), history.clone());
+            let redis = redis.clone();
+            let history = history.clone();
             let rng = StdRng::seed_from_u64(seed ^ u64::from(number) << 32);
             clients.spawn(async move {
                 if REDIS_CLIENTS.contains(&(number % 100)) {
@@ -205,7 +208,7 @@ pub fn clients(
     })
 }
 
-/// An operator, who lets a node lead. It may be refused.
+/// An operator who transfers the leadership of `partition` to the node `to`. The transfer may be refused.
 pub fn transfer_leadership(target: Target, partition: Partition, to: NodeId) -> Main {
     Box::pin(async move {
         let client = target.client();
@@ -214,11 +217,15 @@ pub fn transfer_leadership(target: Target, partition: Partition, to: NodeId) -> 
     })
 }
 
-/// An operator, who makes the move of `fault` as far as it gets while that lasts. It may be refused.
+/// An operator who requests the move that `fault` describes, and keeps trying until the fault ends. The move
+/// may be refused.
 pub fn move_replica(target: Target, fault: &Fault) -> Main {
     let [partition, from, to] = [fault.third, fault.machine, fault.other].map(|number| number as u8);
-    let (partition, from, to) = (Partition(partition), NodeId(from), NodeId(to));
-    let (lasts, undone_after) = (fault.ends - fault.begins, fault.is_undone_after());
+    let partition = Partition(partition);
+    let from = NodeId(from);
+    let to = NodeId(to);
+    let lasts = fault.ends - fault.begins;
+    let undone_after = fault.is_undone_after();
     let bytes_per_second = NonZeroU64::new(MOVE_BYTES_PER_SECOND).filter(|_| fault.severity > 0.75);
     let work = async move {
         let client = target.client();
@@ -249,11 +256,14 @@ pub fn move_replica(target: Target, fault: &Fault) -> Main {
     })
 }
 
-/// Sends a node, in the name of a peer, a message from an epoch that no cluster reaches. The node must not believe it.
+/// Sends a node a message in the name of a peer, from an epoch that no cluster reaches. The node must refuse
+/// it.
 pub fn invalid_message((address, to): (SocketAddr, NodeId), peer: NodeId, partition: Partition) -> Main {
     Box::pin(async move {
-        let (cluster, from) = (CLUSTER, peer);
-        let (epoch, last) = (Epoch::LIMIT, EntryId::ZERO);
+        let cluster = CLUSTER;
+        let from = peer;
+        let epoch = Epoch::LIMIT;
+        let last = EntryId::ZERO;
         let message = PeerFrame::new(partition, Message::RequestVote { epoch, last });
         let introduction = Introduction {
             origin: Origin::Joining,
@@ -265,7 +275,7 @@ pub fn invalid_message((address, to): (SocketAddr, NodeId), peer: NodeId, partit
         frame::encode_as(BOOTSTRAPS, &mut bytes, &PeerNews::Introduction(introduction));
         frame::encode(&mut bytes, &NodeFrame::Message(message));
         if let Ok(mut node) = TcpStream::connect(address).await {
-            // It is read before the connection ends, if the node runs.
+            // If the node runs, it reads the message before the connection ends.
             let _ = node.write_all(&bytes).await;
             let _ = node.read_to_end(&mut Vec::new()).await;
         }
@@ -273,7 +283,7 @@ pub fn invalid_message((address, to): (SocketAddr, NodeId), peer: NodeId, partit
     })
 }
 
-/// What `node` says of its replica, in a clause.
+/// Describes the status that `node` reports for its replica, in one clause.
 pub fn standing(node: NodeId, replica: &PartitionStatus) -> String {
     let role = match replica.leader {
         _ if replica.serving => "serves".to_owned(),
@@ -302,7 +312,8 @@ pub fn describe_reply(reply: &ClientReply) -> String {
     }
 }
 
-/// `katakv status`: writes to `problems` what the replicas say of each partition that nobody serves.
+/// Asks for the status, as `katakv status` does. Adds to `problems` what the replicas say of each partition
+/// that nobody serves.
 pub fn status(target: Target, problems: Arc<Mutex<Vec<String>>>) -> Main {
     Box::pin(async move {
         let status = target.client().status().await.unwrap_or_default();
@@ -325,7 +336,7 @@ pub fn status(target: Target, problems: Arc<Mutex<Vec<String>>>) -> Main {
     })
 }
 
-/// Asks for everything that can be known.
+/// The final reader, which reads the whole final state into the history.
 pub fn final_reader(nodes: Nodes, history: History) -> Main {
     Box::pin(async move {
         let client = Target::Nodes(nodes.clone()).client();

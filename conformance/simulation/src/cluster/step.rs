@@ -1,4 +1,4 @@
-//! One step of simulated time. Planned runs, outages and operations runs all take this one.
+//! One step of simulated time. Planned runs, outages and operations runs all share this code.
 
 use super::host::Host;
 use super::packets::{fate, machine};
@@ -19,7 +19,7 @@ pub enum Incident {
 
 pub struct Step<'a> {
     pub hosts: &'a mut [Host],
-    /// So many of the first hosts are for nodes.
+    /// How many of the first hosts are for nodes.
     pub nodes: usize,
     pub faults: &'a [Fault],
     pub network: &'a mut Network,

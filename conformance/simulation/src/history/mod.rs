@@ -21,7 +21,7 @@ use std::time::Duration;
 /// One request of a client.
 #[derive(Clone, Debug)]
 pub struct Operation {
-    /// Its place in the history.
+    /// The operation's index in the history.
     pub number: usize,
     pub client: u32,
     pub session: u32,
@@ -29,15 +29,15 @@ pub struct Operation {
     /// When the answer came. `None` if the client did not wait for it.
     pub ended: Option<Moment>,
     pub request: Request,
-    /// `None` if the client did not wait for it.
+    /// The answer. `None` if the client did not wait for it.
     pub answer: Option<Result<Answer, Error>>,
 }
 
-/// Moments at the same time have an order, too.
+/// A point in simulated time. `order` distinguishes moments that have the same time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Moment {
     pub order: u64,
-    /// Since the run began.
+    /// The time since the run began.
     pub time: Duration,
 }
 
@@ -71,7 +71,8 @@ pub enum Request {
         partition: Partition,
     },
     Confirm,
-    /// Reads a key of a partition whose leader the client can know. If it does, that takes no longer than `within`.
+    /// Reads a key of a partition whose leader the client can know. If the client does know it, the read
+    /// takes no longer than `within`.
     AskLeader {
         partition: Partition,
         within: Duration,
@@ -117,17 +118,17 @@ struct State {
     redis: Vec<RedisOperation>,
     web: Vec<WebRequest>,
     sessions: u32,
-    /// Numbers and tokens.
+    /// The number and the token of each session that no client uses.
     unused: Vec<(u32, String)>,
 }
 
 impl History {
-    /// The time is `now`, since the run began.
+    /// Sets the current time, counted from the beginning of the run.
     pub fn set_time(&self, now: Duration) {
         self.state().now = now;
     }
 
-    /// The clients are to end before their time is over.
+    /// Tells the clients to end early.
     pub fn close(&self) {
         self.state().is_closed = true;
     }
@@ -136,7 +137,7 @@ impl History {
         self.state().is_closed
     }
 
-    /// Everything so far.
+    /// Returns all operations that have begun so far.
     pub fn operations(&self) -> Vec<Operation> {
         self.state().operations.clone()
     }
@@ -150,7 +151,8 @@ impl History {
         rust.chain(redis).chain(web).collect()
     }
 
-    /// Records a request. `answer` is dropped if it takes longer than `timeout`.
+    /// Records a request, awaits its `answer`, and records that too. Gives up after `timeout`, and then
+    /// returns `None`.
     pub(super) async fn record(
         &self,
         (client, session): (u32, u32),
@@ -160,7 +162,8 @@ impl History {
     ) -> Option<Result<Answer, Error>> {
         let number = {
             let mut state = self.state();
-            let (number, began) = (state.operations.len(), state.moment());
+            let number = state.operations.len();
+            let began = state.moment();
             state.operations.push(Operation {
                 number,
                 client,
@@ -193,7 +196,7 @@ impl History {
         self.state().unused.push((number, session.to_string()));
     }
 
-    /// Takes a session that no client uses. `choose` gets their number.
+    /// Takes a session that no client uses. `choose` gets the count of such sessions, and returns an index.
     pub(super) fn take_session(&self, choose: impl FnOnce(usize) -> usize) -> Option<(u32, Session)> {
         let mut state = self.state();
         let place = (!state.unused.is_empty()).then(|| choose(state.unused.len()))?;
@@ -217,7 +220,7 @@ impl State {
 }
 
 impl Operation {
-    /// Whether it is a write that may have been executed, although the client does not know it.
+    /// Whether the operation is a write that may have been executed, although its client does not know that.
     pub(super) fn has_unknown_outcome(&self) -> bool {
         matches!(self.request, Request::Write { .. })
             && matches!(self.answer, None | Some(Err(Error::OutcomeUnknown { .. })))

@@ -18,27 +18,28 @@ pub enum Touch {
 #[derive(Clone, Debug)]
 pub struct RedisCommand {
     pub requests: Vec<Vec<String>>,
-    /// In the order of the numbers in its answer.
+    /// What the command does with each key, in the order of the numbers in its answer.
     pub touches: Vec<(String, Touch)>,
 }
 
 #[derive(Clone, Debug)]
 pub struct RedisOperation {
     pub client: u32,
-    /// The place in the history of the first command that was sent with it.
+    /// Identifies the command's pipeline, by the index of its first command in the history.
     pub pipeline: usize,
     pub began: Moment,
     pub command: RedisCommand,
-    /// When it came, and its numbers or its error.
+    /// When the answer came, and its numbers or its error.
     pub answer: Option<(Moment, Result<Vec<i64>, String>)>,
-    /// When its client has given up, and closed the connection.
+    /// When the client gave up and closed the connection, if it did.
     pub abandoned: Option<Moment>,
-    /// Whether a full disk has refused it. Its client may have left before that answer came.
+    /// Whether a full disk has refused the command. The client may have left before that answer came.
     pub lacks_space: bool,
 }
 
 impl RedisOperation {
-    /// So long after a client has left, the server has noticed it, and begins no further command of its pipeline.
+    /// Within this time after a client has left, the server notices that, and begins no further command of
+    /// the client's pipeline.
     pub const NOTICED_WITHIN: Duration = Duration::from_millis(700);
 }
 
@@ -47,10 +48,11 @@ impl History {
         self.state().redis.clone()
     }
 
-    /// Returns the place of the first command.
+    /// Records the commands of a pipeline, and returns the index of the first one.
     pub(crate) fn begin_pipeline(&self, client: u32, commands: Vec<RedisCommand>) -> usize {
         let mut state = self.state();
-        let (pipeline, began) = (state.redis.len(), state.moment());
+        let pipeline = state.redis.len();
+        let began = state.moment();
         let operation = |command| RedisOperation {
             client,
             pipeline,
@@ -80,14 +82,15 @@ impl History {
         state.redis[place].answer = Some((ended, answer));
     }
 
-    /// The server has sent `answer`, whether or not its client has read it.
+    /// Notes whether `answer` reports a full disk. The server has sent it, but its client need not have read
+    /// it.
     pub(crate) fn note_answer(&self, place: usize, answer: &Result<Vec<i64>, String>) {
         self.state().redis[place].lacks_space = answer
             .as_ref()
             .is_err_and(|why| why.contains(&Refusal::DiskFull.to_string()));
     }
 
-    /// The commands of a pipeline that have no answer: the place of each, and how many replies it gets.
+    /// The unanswered commands of a pipeline: the index of each, and how many replies it gets.
     pub(crate) fn unanswered(&self, pipeline: usize) -> Vec<(usize, usize)> {
         let state = self.state();
         let own = (pipeline..).zip(&state.redis[pipeline..]);

@@ -33,7 +33,7 @@ pub struct WebRequest {
 }
 
 impl History {
-    /// In the order in which they ended.
+    /// Returns all requests, in the order in which they ended.
     pub fn web_requests(&self) -> Vec<WebRequest> {
         self.state().web.clone()
     }

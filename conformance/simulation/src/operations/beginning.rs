@@ -21,9 +21,10 @@ use tokio::task::JoinSet;
 
 const STEPS: usize = 24;
 const WRITES_IN_A_STEP: usize = 3;
-/// The pauses between two steps. The short ones hit the bootstrap itself, and the long one outlasts its timeout.
+/// The possible pauses between two steps. The short ones hit the bootstrap itself, and the longest outlasts
+/// its timeout.
 const PAUSES_MS: [u64; 8] = [0, 10, 20, 40, 300, 1000, 1500, 6000];
-/// So long after a replica says that it is a voter, the record of that is on its disk.
+/// Within this time after a replica reports that it is a voter, the record of that is synced.
 const SYNCED: Duration = Duration::from_millis(100);
 const ANSWERS_WITHIN: Duration = Duration::from_millis(600);
 const SERVES_WITHIN: Duration = Duration::from_secs(30);
@@ -39,7 +40,7 @@ struct Beginning<'a, 'b> {
     acknowledged: Vec<String>,
 }
 
-/// Returns how many acknowledged writes were read back.
+/// Runs the first minute of a cluster. Returns how many acknowledged writes were read back.
 pub fn run(world: &mut World<'_>, left_out: &LeftOut) -> Lived<usize> {
     let placement = world.file.lock().nodes.placement;
     let restores = [false, true].map(|waits_for_all| Making::Restore { waits_for_all });
@@ -72,7 +73,8 @@ pub fn run(world: &mut World<'_>, left_out: &LeftOut) -> Lived<usize> {
 
 impl Beginning<'_, '_> {
     fn step(&mut self, left_out: &LeftOut) -> Lived {
-        // More nodes start than stop, or a quorum of every partition would be rare.
+        // Prefer a node that is down. More nodes must start than stop, or every partition would rarely have a
+        // quorum at once.
         let drawn = [self.world.any_member(), self.world.any_member()];
         let down = drawn.into_iter().find(|node| !self.running.contains(node));
         let node = down.unwrap_or(drawn[0]);
@@ -111,14 +113,15 @@ impl Beginning<'_, '_> {
         Ok(())
     }
 
-    /// Sometimes a node loses power right after it has told its peers of a step of the bootstrap.
+    /// Waits for `time`. Meanwhile a node sometimes loses power right after it has told its peers of a step
+    /// of the bootstrap.
     fn wait_with_power_failures(&mut self, time: Duration) -> Lived {
         let end = self.world.now + time;
-        // What the nodes have told before is no news any more.
-        self.tellers();
+        // Ignore what the nodes have told their peers before.
+        self.take_nodes_with_news();
         while self.world.now < end {
             self.world.wait(STEP)?;
-            for node in self.tellers() {
+            for node in self.take_nodes_with_news() {
                 if self.world.rng.random_ratio(1, 4) {
                     self.world
                         .tell(format!("{node} loses power right after it has told its peers"));
@@ -130,8 +133,8 @@ impl Beginning<'_, '_> {
         Ok(())
     }
 
-    /// The running nodes that have told news since the last call.
-    fn tellers(&mut self) -> Vec<NodeId> {
+    /// The running nodes that have told their peers of a step of the bootstrap since the last call.
+    fn take_nodes_with_news(&mut self) -> Vec<NodeId> {
         let has_told = |node: &NodeId| self.world.host(*node).machine.has_told_news();
         self.running.iter().copied().filter(has_told).collect()
     }
@@ -153,7 +156,8 @@ impl Beginning<'_, '_> {
         }
     }
 
-    /// Sometimes a port forwarder stays, which accepts connections and closes them.
+    /// Stops `node`. Sometimes a port forwarder stays in its place, which accepts connections and closes
+    /// them.
     fn stop(&mut self, node: NodeId, kind: FaultKind) {
         self.running.remove(&node);
         match kind {
@@ -196,7 +200,8 @@ impl Beginning<'_, '_> {
         if self.has_had_quorums || making != self.init {
             self.lacking.insert(node);
         }
-        // The disk is not empty then, but has gone back to the first day. A recording cannot show why.
+        // A restored disk is not empty, but rolled back to the backup. Declare that as a fault, because a
+        // recording cannot show the cause.
         if let Making::Restore { .. } = making {
             self.world.with_fault(FaultKind::OldDisk, node, |_| Ok(()))?;
         }
@@ -217,7 +222,8 @@ impl Beginning<'_, '_> {
         let put_all = async move |_| {
             let mut puts = JoinSet::new();
             for number in 0..WRITES_IN_A_STEP {
-                let (client, key) = (client.clone(), format!("key-{phase}-{number}"));
+                let client = client.clone();
+                let key = format!("key-{phase}-{number}");
                 puts.spawn(async move {
                     let mut session = Session::default();
                     let put = client.put(&mut session, key.as_str(), "value", AckLevel::Quorum);
@@ -231,7 +237,7 @@ impl Beginning<'_, '_> {
         Ok(())
     }
 
-    /// A node lacks nothing any more once each of its replicas is a voter with entries.
+    /// Removes a node from `lacking` once each of its replicas is a voter with entries.
     fn note_voters(&mut self) -> Lived {
         let client = self.client(ANSWERS_WITHIN);
         let status = self.world.ask(async move |_| client.status().await)?;
@@ -254,7 +260,8 @@ impl Beginning<'_, '_> {
                 members.iter().all(|node| counts_everywhere(status, *node))
             })?;
         for key in self.acknowledged.clone() {
-            let (client, read) = (self.client(SERVES_WITHIN), key.clone());
+            let client = self.client(SERVES_WITHIN);
+            let read = key.clone();
             let get = async move |_| {
                 client
                     .get_linearizable(&mut Session::default(), read.as_str())

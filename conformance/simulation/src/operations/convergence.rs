@@ -1,5 +1,5 @@
-//! When nothing happens to it, a cluster converges: every node is ready, only members hold data, every client is served, and
-//! `status`, the probes and the metrics agree with what the simulation knows.
+//! Checks that an undisturbed cluster converges: every node is ready, only members hold data, and every
+//! client is served. `status`, the probes and the metrics must agree with what the simulation knows.
 
 use super::links::{put, unused_partitions};
 use super::world::{APPLICATIONS, HTTP_PORT, Lived, ROUTER, SECOND, World};
@@ -19,7 +19,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-/// How long that may take.
+/// How long a cluster may take to converge.
 const CONVERGES_WITHIN: Duration = Duration::from_secs(30);
 
 /// The size of the values that fill the logs at the end.
@@ -43,7 +43,7 @@ impl World<'_> {
             *world.old_reads.lock() > reads
         })?;
         let (since, before) = std::mem::replace(&mut self.converged, (self.now, layout.clone()));
-        // Only the partitions that clients write matter to their guarantees.
+        // Only the partitions to which clients write matter for the clients' guarantees.
         for partition in [0, 1].map(Partition) {
             for left in before
                 .members(partition)
@@ -60,9 +60,10 @@ impl World<'_> {
         Ok(())
     }
 
-    /// Fails unless `status` shows something within `time`.
+    /// Fails unless `shows` holds for the cluster's status within `time`. `what` describes that condition.
     pub fn within(&mut self, time: Duration, what: &str, shows: impl Fn(&ClusterStatus) -> bool) -> Lived {
-        let (end, nodes) = (self.now + time, self.converged.1.to_nodes());
+        let end = self.now + time;
+        let nodes = self.converged.1.to_nodes();
         while self.now <= end {
             let client = Client::with_nodes(
                 nodes.clone(),
@@ -95,7 +96,8 @@ impl World<'_> {
         self.wait(SECOND)
     }
 
-    /// The dead wake up, the clients end, and everything is read.
+    /// Ends the run: restarts the removed nodes that were down, lets the clients end, and reads and checks
+    /// everything.
     pub fn end(&mut self) -> Lived {
         for node in Vec::from_iter(
             self.nodes
@@ -106,7 +108,7 @@ impl World<'_> {
             self.start(node);
             self.see_off(node)?;
         }
-        // The last reads of the clients are timed.
+        // The last reads of the clients have a time limit, which assumes a fast network.
         self.distance = Duration::ZERO;
         self.converge()?;
         self.history.close();
@@ -116,7 +118,8 @@ impl World<'_> {
                 .all(|machine| !world.hosts[*machine].is_running())
         })?;
         self.write_to_one_partition()?;
-        let (history, layout) = (self.history.clone(), self.converged.1.clone());
+        let history = self.history.clone();
+        let layout = self.converged.1.clone();
         let placement = layout.placement();
         self.ask(async move |client| read_final_state(&client, &placement, &history).await)?;
         self.until("every budget is back at zero", |world| {
@@ -132,7 +135,7 @@ impl World<'_> {
                 .iter()
                 .flat_map(|status| status.nodes.iter().flatten())
                 .flat_map(|node| &node.partitions);
-            // Each epoch has one entry that no client has asked for.
+            // Each epoch has one barrier, so any further entry is a client's write.
             if let Some(written) = replicas.find(|replica| replica.last.index.0 > replica.epoch.0) {
                 return Err(format!(
                     "another cluster has executed writes to {}",
@@ -153,7 +156,7 @@ impl World<'_> {
     }
 }
 
-/// The layout, if all is as it should be with these `members`.
+/// Checks that the cluster has converged to these `members`, and returns its layout.
 async fn examine(
     client: Client,
     members: Vec<(NodeId, SocketAddr)>,
@@ -167,7 +170,8 @@ async fn examine(
     );
     let status = client.status().await?;
     for of in partitions(&status) {
-        let (partition, group) = (of.partition, layout.members(of.partition));
+        let partition = of.partition;
+        let group = layout.members(of.partition);
         let holders = Vec::from_iter(
             (0..=u8::MAX)
                 .zip(&of.replicas)
@@ -234,9 +238,10 @@ async fn probe(node: SocketAddr, serving: BTreeSet<String>) -> anyhow::Result<()
     Ok(())
 }
 
-/// The body, if the status is 200.
+/// Sends an HTTP GET request, and returns the body. Fails unless the status is 200.
 pub async fn get(server: SocketAddr, path: &str) -> anyhow::Result<String> {
-    let (mut stream, mut answer) = (TcpStream::connect(server).await?, String::new());
+    let mut stream = TcpStream::connect(server).await?;
+    let mut answer = String::new();
     stream
         .write_all(format!("GET {path} HTTP/1.0\r\n\r\n").as_bytes())
         .await?;

@@ -56,7 +56,8 @@ async fn count(cluster: Cluster, key: Bytes) -> RangeInclusive<usize> {
     };
     let mut writers = JoinSet::new();
     for number in 0..WRITERS {
-        let (cluster, body) = (cluster.clone(), body.clone());
+        let cluster = cluster.clone();
+        let body = body.clone();
         writers.spawn(async move {
             let mut results = Vec::new();
             while Instant::now() < end {

@@ -1,4 +1,4 @@
-//! Phases about the small files of a node, and about copies of the layout that damage has made.
+//! Phases that damage a node's small files, or spread a damaged copy of the layout.
 
 use super::operator::Making;
 use super::phases::any_move;
@@ -26,10 +26,12 @@ enum Harm {
 pub fn a_small_file_is_harmed(world: &mut World<'_>) -> Lived {
     world.grow_to(REPLICAS + 1)?;
     world.converge()?;
-    let (node, name) = (world.any_member(), world.one_of(&SMALL_FILES));
+    let node = world.any_member();
+    let name = world.one_of(&SMALL_FILES);
     let harm = world.one_of(&[Harm::FlippedBit, Harm::Emptied, Harm::Lost]);
-    let (file, place) = (Path::new(DATA).join(name), world.rng.random::<u32>() as usize);
-    // Each start lists the small files that the directory has by then.
+    let file = Path::new(DATA).join(name);
+    let place = world.rng.random::<u32>() as usize;
+    // Restart the node first, because only a start lists the small files that the directory has by then.
     world.without(node, FaultKind::Stop, |_| Ok(()))?;
     world.converge()?;
     world.without(node, FaultKind::LostDisk, |world| {
@@ -39,7 +41,7 @@ pub fn a_small_file_is_harmed(world: &mut World<'_>) -> Lived {
             let bit = place % (8 * content.len());
             content[bit / 8] ^= 1 << (bit % 8);
             match harm {
-                // In place, so that `origin` stays the same file.
+                // Write in place, so that `origin` stays the same file.
                 Harm::FlippedBit => disk().write(&file, &content)?,
                 Harm::Emptied => disk().write(&file, &[])?,
                 Harm::Lost => disk().remove_file(&file)?,
@@ -55,12 +57,13 @@ pub fn a_small_file_is_harmed(world: &mut World<'_>) -> Lived {
     })
 }
 
-/// A node starts with a wrong number in its file `layout`, as an older program could have taken it in without a checksum.
-/// Operators must still be able to add a node, to move a replica and to remove a node.
+/// A node starts with a wrong number in its file `layout`, which an older program without checksums could
+/// have accepted. Operators must still be able to add a node, to move a replica and to remove a node.
 pub fn a_wrong_layout_spreads(world: &mut World<'_>) -> Lived {
     world.grow_to(REPLICAS + 1)?;
     world.converge()?;
-    let (node, planned) = (world.any_member(), any_move(world, &world.members())?);
+    let node = world.any_member();
+    let planned = any_move(world, &world.members())?;
     let damage = world.rng.random_range(0..3);
     rewrite_layout(world, node, move |layout| match damage {
         0 => layout.imagine().version += 8,

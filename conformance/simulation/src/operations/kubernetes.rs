@@ -10,7 +10,8 @@ use katakv_core::NodeId;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// Both times are shorter than in the manifest, as the simulated data is smaller.
+/// How long the preStop hook waits. This time and the grace period are shorter than in the manifest, because
+/// the simulated data is smaller.
 const HOOK_WAITS: Duration = Duration::from_secs(30);
 const GRACE_PERIOD: Duration = Duration::from_secs(40);
 
@@ -35,7 +36,8 @@ impl World<'_> {
         self.run_pre_stop_hook(node)
     }
 
-    /// Returns whether `/stopz` has allowed the stop. Either way the hook must end within the grace period.
+    /// Runs the pod's preStop hook, and returns whether `/stopz` has allowed the stop. Either way the hook
+    /// must end within the grace period.
     pub(super) fn run_pre_stop_hook(&mut self, node: NodeId) -> Lived<bool> {
         self.tell(format!("the pod of {node} is deleted"));
         let server = self.address(self.nodes[&node].machine, HTTP_PORT);

@@ -1,4 +1,4 @@
-//! Phases about real networks: connections that die without a word, and links that are narrow.
+//! Phases about real networks: connections that die silently, and links with little bandwidth.
 
 use super::world::{APPLICATIONS, File, INSPECTOR, Lived, ROUTER, SECOND, Slot, World};
 use crate::cluster::process::PORT;
@@ -13,7 +13,7 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-/// So long after new connections work, every partition takes writes again.
+/// Within this time after new connections work, every partition must accept writes again.
 const WRITES_RETURN_WITHIN: Duration = Duration::from_secs(3);
 /// The balancer may back off from a node, but is done within this time.
 const BALANCED_WITHIN: Duration = Duration::from_secs(100);
@@ -29,7 +29,8 @@ pub fn unused_partitions() -> impl Iterator<Item = Partition> {
 
 /// Sets one key of `partition`, and returns the index of that entry.
 pub async fn put(client: &Client, partition: Partition, bytes: usize) -> Result<u64, Error> {
-    let (mut session, key) = (Session::default(), any_key_in(partition));
+    let mut session = Session::default();
+    let key = any_key_in(partition);
     let written = client.put(&mut session, key, vec![0; bytes], AckLevel::Quorum);
     Ok(written.await?.at.index.0)
 }
@@ -46,7 +47,7 @@ async fn put_everywhere(clients: &[Client]) -> Result<(), Error> {
 }
 
 impl World<'_> {
-    /// A client of the nodes and one of the router. Both wait for long.
+    /// Returns a client of the nodes and a client of the router, both with a long timeout.
     fn both_clients(&self) -> [Client; 2] {
         self.both_clients_with(&self.file.lock())
     }
@@ -71,7 +72,7 @@ impl World<'_> {
         Ok(epochs.collect())
     }
 
-    /// The epochs, once the balancer has nothing left to do.
+    /// Waits until the balancer has nothing left to do, and returns each partition's epoch.
     fn settled_epochs(&mut self) -> Lived<Vec<Option<Epoch>>> {
         let wanted = self.layout()?.placement().leaders().map(Some);
         let end = self.now + BALANCED_WITHIN;
@@ -81,7 +82,7 @@ impl World<'_> {
             }
             self.wait(SECOND)?;
         }
-        // Until the partitions are idle.
+        // Wait until the partitions are idle.
         self.wait(3 * SECOND)?;
         self.epochs()
     }
@@ -90,7 +91,8 @@ impl World<'_> {
 /// A firewall forgets all connections, perhaps after it has dropped all packets for a while. Two clients write meanwhile, on
 /// connections that they have opened before.
 pub fn connections_die(world: &mut World<'_>) -> Lived {
-    let (clients, cut_for) = (world.both_clients(), world.one_of(&[0, 0, 2, 12]) * SECOND);
+    let clients = world.both_clients();
+    let cut_for = world.one_of(&[0, 0, 2, 12]) * SECOND;
     let warmed_up = Slot::default();
     let report = Arc::clone(&warmed_up);
     let written = world.begin(INSPECTOR, async move {

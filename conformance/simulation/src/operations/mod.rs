@@ -27,12 +27,12 @@ use std::path::Path;
 use std::time::Duration;
 use world::World;
 
-/// How long a packet between two nodes takes in one seed of seven. A fast network hides timeouts that are too short.
-/// With more, the simulated TCP would send every packet twice.
+/// How long a packet between two nodes takes in one seed of seven, because a fast network hides timeouts that
+/// are too short. With longer delays, the simulated TCP would send every packet twice.
 const DISTANCES: [Duration; 2] = [Duration::from_millis(180), Duration::from_millis(110)];
 
-/// Runs the phases of a seed. What happens depends on how the cluster reacts, so it is added to `plan` on the
-/// way.
+/// Runs the phases of a seed. What happens depends on how the cluster reacts, so the faults are added to
+/// `plan` as they happen.
 pub fn run(plan: &mut Plan, left_out: &LeftOut, record: &Path) -> Ended {
     let seed = plan.seed.first();
     let is_bootstrap = plan.seed.is_bootstrap();
@@ -58,7 +58,7 @@ pub fn run(plan: &mut Plan, left_out: &LeftOut, record: &Path) -> Ended {
         world.converge()?;
         for (number, (kind, phase)) in phases::draw(seed).into_iter().enumerate() {
             if !left_out.contains(&Part::Fault(number)) && !left_out.contains(&Part::Kind(kind)) {
-                // Each has its own numbers, so that others can be left out.
+                // Each phase has its own random numbers, so that other phases can be left out.
                 (world.phase, world.rng) = (number, StdRng::seed_from_u64(seed << 8 | number as u64));
                 phase(&mut world)?;
                 world.converge()?;

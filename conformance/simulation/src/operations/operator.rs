@@ -15,7 +15,7 @@ use rand::RngExt;
 use rand::seq::IndexedRandom;
 use std::time::Duration;
 
-/// How often an operator runs a command that fails.
+/// How many times an operator tries a command that fails.
 const ATTEMPTS: u32 = 8;
 
 /// How a data directory is made.
@@ -24,7 +24,7 @@ pub enum Making {
     Init,
     InitWaitingForAll,
     Rebuild,
-    /// From [`World::saved`].
+    /// Restores the backup [`World::saved`].
     Restore {
         waits_for_all: bool,
     },
@@ -66,7 +66,8 @@ impl World<'_> {
         self.begin(OPERATORS[operator], layout::run(client, command.clone(), options))
     }
 
-    /// Runs a command until it succeeds. Sometimes it is interrupted, or a node is away for a moment.
+    /// Runs a command until it succeeds. Sometimes the command is interrupted, or a node is away for a
+    /// moment.
     pub fn run(&mut self, command: &Command) -> Lived {
         let mut slot = self.type_in(0, command);
         let interruption = self.rng.random_range(0..6);
@@ -93,15 +94,13 @@ impl World<'_> {
     }
 
     fn disturb(&mut self) -> Lived {
-        let (node, kind) = (
-            self.any_member(),
-            self.one_of(&[
-                FaultKind::Kill,
-                FaultKind::PowerFailure,
-                FaultKind::Stop,
-                FaultKind::Pause,
-            ]),
-        );
+        let node = self.any_member();
+        let kind = self.one_of(&[
+            FaultKind::Kill,
+            FaultKind::PowerFailure,
+            FaultKind::Stop,
+            FaultKind::Pause,
+        ]);
         let mut faults = self.plan.faults.iter().filter(|fault| fault.ends > self.now);
         let is_paused =
             faults.any(|fault| fault.kind == FaultKind::Pause && fault.machine == usize::from(node.0));
@@ -111,7 +110,7 @@ impl World<'_> {
         }
     }
 
-    /// `node` is away while `meanwhile` happens.
+    /// Gives `node` a fault of this `kind` while `meanwhile` runs, and then brings the node back.
     pub fn without(
         &mut self,
         node: NodeId,
@@ -142,7 +141,8 @@ impl World<'_> {
         Ok(())
     }
 
-    /// Makes the directory of `node`. One that the file does not name asks the cluster for the others.
+    /// Makes the data directory of `node`. A node that the configuration file does not name gets the other
+    /// nodes from the cluster.
     pub fn make(&mut self, node: NodeId, making: Making) -> Lived {
         let mut config = self.config(node);
         let has_joined = usize::from(node.0) >= self.bootstrap_members;
@@ -210,13 +210,13 @@ impl World<'_> {
         (self.members().len()..count).try_for_each(|_| self.add().map(drop))
     }
 
-    /// From now on `node` is not expected to stay.
+    /// Marks `node` as retired, so that it is no longer expected to stay.
     pub fn give_up(&mut self, node: NodeId) {
         self.nodes.entry(node).and_modify(|node| node.is_retired = true);
         self.update_join();
     }
 
-    /// A removed node must find out, and stop. Then its machine is free.
+    /// Waits until a removed node has noticed its removal and stopped, and then frees its machine.
     pub fn see_off(&mut self, node: NodeId) -> Lived {
         self.until("a removed node stops", |world| !world.host(node).is_running())?;
         self.nodes.remove(&node);
@@ -232,7 +232,7 @@ impl World<'_> {
     }
 }
 
-/// As it is typed after `katakv`.
+/// The command as an operator types it after `katakv`.
 fn words(command: &Command) -> String {
     match command {
         Command::Add { address, .. } => format!("node add {address}"),

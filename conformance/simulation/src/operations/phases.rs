@@ -16,7 +16,7 @@ use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{RngExt, SeedableRng};
 use std::time::Duration;
 
-/// With the kind of fault by which `--without` leaves it out.
+/// A phase, with the kind of fault by which `--without` leaves it out.
 type Phase = (FaultKind, fn(&mut World<'_>) -> Lived);
 
 const PHASES: [Phase; 16] = [
@@ -54,10 +54,11 @@ const TAKEOVERS: [Phase; 10] = [
     (FaultKind::Stop, kubernetes::a_needed_pod_is_deleted),
 ];
 
-/// Within so many syncs, or round trips, each partition has a leader again.
+/// Within this many syncs or round trips, each partition must have a leader again.
 const ELECTION_DELAYS_MAX: u32 = 20;
 
-/// Four phases, between which all bootstrap members go, and then one about taking over.
+/// Draws the phases of a seed: four of `PHASES`, shuffled with one for the removal of each bootstrap member,
+/// and then one of `TAKEOVERS`.
 pub fn draw(seed: u64) -> Vec<Phase> {
     let mut rng = StdRng::seed_from_u64(!seed);
     let mut phases = Vec::from_iter(PHASES.sample(&mut rng, 4).copied());
@@ -67,9 +68,8 @@ pub fn draw(seed: u64) -> Vec<Phase> {
     phases
 }
 
-/// The oldest bootstrap member is replaced, or removed if there are enough nodes. A dead one sleeps until the
-/// run
-/// ends.
+/// The oldest bootstrap member is replaced, or removed if there are enough nodes. Sometimes it dies first,
+/// and stays down until the run ends.
 fn bootstrap_member_goes(world: &mut World<'_>) -> Lived {
     let node = world.members()[0];
     if usize::from(node.0) >= REPLICAS {
@@ -114,20 +114,23 @@ fn grow(world: &mut World<'_>) -> Lived {
     world.finish(&rival).map(drop)
 }
 
-/// A possible move of any partition to one of `heirs`, of which one must lack it.
+/// Draws a move of a random partition to one of `heirs`. At least one of them must lack that partition.
 pub(super) fn any_move(world: &mut World<'_>, heirs: &[NodeId]) -> Lived<PlannedMove> {
-    let (layout, partition) = (world.layout()?, Partition(world.rng.random_range(0..PARTITIONS)));
+    let layout = world.layout()?;
+    let partition = Partition(world.rng.random_range(0..PARTITIONS));
     let heirs = Vec::from_iter(
         heirs
             .iter()
             .copied()
             .filter(|heir| !layout.holds(*heir, partition)),
     );
-    let (from, to) = (world.one_of(&layout.replicas(partition)), world.one_of(&heirs));
+    let from = world.one_of(&layout.replicas(partition));
+    let to = world.one_of(&heirs);
     Ok(PlannedMove { partition, from, to })
 }
 
-/// One operator removes a node to which another one moves a replica. News is slow between the leaders.
+/// One operator removes a node to which another operator moves a replica. The links between the leaders are
+/// slow.
 fn race(world: &mut World<'_>) -> Lived {
     let node = world.add()?;
     world.converge()?;
@@ -139,7 +142,7 @@ fn race(world: &mut World<'_>) -> Lived {
         let first = world.type_in(0, &commands[0]);
         world.wait_up_to(SECOND / 2)?;
         let second = world.type_in(1, &commands[1]);
-        // Either may be refused.
+        // Either command may be refused.
         [first, second]
             .iter()
             .try_for_each(|slot| world.finish(slot).map(drop))
@@ -181,7 +184,8 @@ fn neighbour_moves_in(world: &mut World<'_>) -> Lived {
     world.wait(SECOND)
 }
 
-/// While a node sleeps, a partition leaves all its replicas, or all but the sleeper.
+/// While a node is down or paused, one of its partitions moves all its replicas to other nodes, or all but
+/// that node's.
 fn long_sleep(world: &mut World<'_>) -> Lived {
     world.grow_to(2 * REPLICAS)?;
     let PlannedMove {
@@ -189,7 +193,8 @@ fn long_sleep(world: &mut World<'_>) -> Lived {
         from: sleeper,
         ..
     } = any_move(world, &world.members())?;
-    let (layout, stays) = (world.layout()?, world.rng.random_ratio(1, 3));
+    let layout = world.layout()?;
+    let stays = world.rng.random_ratio(1, 3);
     let (mut old, new): (Vec<_>, Vec<_>) = world
         .members()
         .into_iter()
@@ -203,7 +208,7 @@ fn long_sleep(world: &mut World<'_>) -> Lived {
     })
 }
 
-/// Gives `node` the next port of its machine, and returns the command that says so.
+/// Gives `node` the next port of its machine, and returns the command that announces the new address.
 pub fn next_address(world: &mut World<'_>, node: NodeId, is_told: bool) -> Command {
     let changed = world.nodes.get_mut(&node).expect("it is a member");
     changed.address.set_port(changed.address.port() - 1);
@@ -217,9 +222,11 @@ pub fn next_address(world: &mut World<'_>, node: NodeId, is_told: bool) -> Comma
     }
 }
 
-/// The command comes while the node still runs, or when it is down already.
+/// One node gets a new address. The operator's command comes while the node still runs, or when it is already
+/// down.
 pub fn one_address_changes(world: &mut World<'_>) -> Lived {
-    let (node, is_down) = (world.any_member(), world.rng.random());
+    let node = world.any_member();
+    let is_down = world.rng.random();
     let command = next_address(world, node, is_down);
     if !is_down {
         world.run(&command)?;
@@ -228,7 +235,8 @@ pub fn one_address_changes(world: &mut World<'_>) -> Lived {
     world.without(node, FaultKind::Stop, |world| world.run(&command))
 }
 
-/// If `nodes` names all of them, it is enough to correct that. Otherwise they find each other by `join`, and are then listed.
+/// All nodes get new addresses. If the setting `nodes` names all of them, it is enough to correct that
+/// setting. Otherwise the nodes find each other by `join`, and the operator then announces each address.
 pub fn all_addresses_change(world: &mut World<'_>) -> Lived {
     world.tell("all nodes get new addresses".into());
     let members = world.members();
@@ -251,16 +259,15 @@ pub fn all_addresses_change(world: &mut World<'_>) -> Lived {
 }
 
 fn lost_disk(world: &mut World<'_>) -> Lived {
-    let (node, making) = (
-        world.any_member(),
-        world.one_of(&[Making::Init, Making::InitWaitingForAll, Making::Rebuild]),
-    );
+    let node = world.any_member();
+    let making = world.one_of(&[Making::Init, Making::InitWaitingForAll, Making::Rebuild]);
     world.without(node, FaultKind::LostDisk, |world| {
         world.replace_disk(node, making)
     })
 }
 
-/// A replica moves away from a full disk, which must get its space back, and take no replica.
+/// A replica moves away from a node with a full disk. That node must free the replica's space, and accept no
+/// new replica.
 fn full_disk(world: &mut World<'_>) -> Lived {
     world.grow_to(REPLICAS + 1)?;
     world.converge()?;
@@ -289,7 +296,7 @@ fn full_disk(world: &mut World<'_>) -> Lived {
     })
 }
 
-/// One node after the other comes with a wrong clock, and goes. Together they would be a majority.
+/// One node after the other joins with a wrong clock, and is removed. Together they would be a majority.
 fn wrong_clocks_visit(world: &mut World<'_>) -> Lived {
     for _ in 0..=world.members().len() {
         let node = world.add()?;
@@ -326,10 +333,8 @@ fn slow_links(world: &mut World<'_>) -> Lived {
 
 /// A node restarts, or stays away. Each partition must have a leader in a time that fits the `delay`.
 fn fail_over(world: &mut World<'_>, cause: FaultKind, delay: Duration) -> Lived {
-    let (node, kind) = (
-        world.any_member(),
-        world.one_of(&[FaultKind::Kill, FaultKind::Stop]),
-    );
+    let node = world.any_member();
+    let kind = world.one_of(&[FaultKind::Kill, FaultKind::Stop]);
     let all_serve = |world: &mut World<'_>| {
         world.within(
             delay.max(2 * world.distance) * ELECTION_DELAYS_MAX,

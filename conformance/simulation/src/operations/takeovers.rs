@@ -18,13 +18,13 @@ use tokio::time::{Instant, sleep, timeout};
 
 /// The longest wait of a write during a failover on a fast network.
 const FAILOVER: Duration = Duration::from_millis(1500);
-/// A node misses so many values of this size. Over the narrow link they take six seconds.
+/// How many values of `VALUE_BYTES` a node misses. Over the narrow link they take six seconds.
 const MISSED_VALUES: usize = 60;
 const VALUE_BYTES: usize = 2 << 10;
 const NARROW_BYTES_PER_SECOND: u32 = 20 << 10;
 /// The share of its packets that a bad cable loses.
 const LOSS: f64 = 0.15;
-/// Nodes have so long to notice a fault.
+/// How long nodes may take to notice a fault.
 pub const NOTICED_WITHIN: Duration = Duration::from_secs(8);
 /// The ways in which a node comes to miss writes.
 pub const ABSENCES: [FaultKind; 3] = [FaultKind::Stop, FaultKind::Pause, FaultKind::Isolation];
@@ -32,9 +32,9 @@ pub const ABSENCES: [FaultKind; 3] = [FaultKind::Stop, FaultKind::Pause, FaultKi
 /// What is wrong with the links of one machine.
 #[derive(Clone, Copy, Debug)]
 pub enum BadLink {
-    /// Little gets through from the other nodes.
+    /// The machine receives from the other nodes with little bandwidth.
     Narrow(usize),
-    /// Packets to and from the other nodes are lost.
+    /// Some packets to and from the other nodes are lost.
     Lossy(usize),
     /// Nothing gets from the first machine to the second.
     Cut(usize, usize),
@@ -117,7 +117,7 @@ impl World<'_> {
         Ok(())
     }
 
-    /// Whether a probe of `node` says yes within `time`.
+    /// Whether the HTTP `probe` of `node` succeeds within `time`.
     pub fn agrees(&mut self, node: NodeId, probe: &'static str, time: Duration) -> Lived<bool> {
         let end = self.now + time;
         let server = self.address(self.nodes[&node].machine, HTTP_PORT);
@@ -137,7 +137,8 @@ impl World<'_> {
         wait_max: Duration,
         meanwhile: impl FnOnce(&mut Self) -> Lived,
     ) -> Lived {
-        // A client that knows only the first day's addresses would wait for those, whatever happens meanwhile.
+        // Give the client the current addresses. With only the original ones, it would wait for those
+        // whatever happens meanwhile.
         let nodes = self.converged.1.to_nodes();
         let file = File {
             nodes,
@@ -165,14 +166,14 @@ impl World<'_> {
         }
     }
 
-    /// The operator restarts `node`. That may cost `partition` a failover at most.
+    /// Restarts `node` while a client writes to `partition`. No write may wait for longer than a failover.
     pub fn restart_under_load(&mut self, node: NodeId, partition: Partition) -> Lived {
         self.writing(partition, FAILOVER, |world| {
             world.without(node, FaultKind::Stop, |world| world.wait(2 * FAILOVER))
         })
     }
 
-    /// The same, if `/stopz` agrees within `time`.
+    /// Restarts `node` under load if `/stopz` allows that within `time`. Returns whether it did.
     fn restart_if_allowed(&mut self, node: NodeId, partition: Partition, time: Duration) -> Lived<bool> {
         let may_stop = self.agrees(node, "/stopz", time)?;
         if may_stop {
@@ -223,7 +224,8 @@ pub fn restarts_meet_another_fault(world: &mut World<'_>) -> Lived {
     Ok(())
 }
 
-/// The operator asks that a node lead which is far behind. Writes go on, and the node leads in the end.
+/// The operator transfers leadership to a node that is far behind. Writes go on, and the node leads in the
+/// end.
 pub fn leadership_goes_to_a_node_far_behind(world: &mut World<'_>) -> Lived {
     let (partition, [node, ..]) = world.any_group()?;
     world.fall_behind(node, partition, FaultKind::Stop)?;
@@ -317,7 +319,7 @@ pub fn outages_interrupt_a_snapshot(world: &mut World<'_>) -> Lived {
     Ok(())
 }
 
-/// Only its peers reach a leader. The applications go on, so their retries are forwarded, too.
+/// A leader is reachable only by its peers. The applications go on, so their retries are forwarded too.
 pub fn clients_cannot_reach_a_leader(world: &mut World<'_>) -> Lived {
     let (partition, [other, ..]) = world.any_group()?;
     let node = world.leaders()?[usize::from(partition.0)].unwrap_or(other);

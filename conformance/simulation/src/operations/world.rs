@@ -27,26 +27,27 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-/// The machines before the router's are for nodes.
+/// The router's machine. The machines with lower numbers are for nodes.
 pub const ROUTER: usize = 14;
 pub const APPLICATIONS: [usize; 2] = [15, 16];
-/// A client that knows only the addresses of its first day, and reads one partition.
+/// The machine of a client that knows only the addresses that it started with, and reads one partition.
 pub const OLD_CLIENT: usize = 17;
 pub const OPERATORS: [usize; 2] = [18, 19];
 pub const INSPECTOR: usize = 20;
 
 pub const SECOND: Duration = Duration::from_secs(1);
-/// To connect, to time out, to be elected, and to commit the barrier and a write.
+/// The round trips of a failover: to connect, to time out, to be elected, and to commit the barrier and a
+/// write.
 const FAILOVER_ROUND_TRIPS: u32 = 12;
-/// Nothing takes so long.
+/// A wait that takes longer than this counts as a hang.
 const ENDLESS: Duration = Duration::from_secs(120);
 
-/// The error is a broken guarantee, and ends the run.
+/// The result of a part of an operations run. An error describes a broken guarantee, and ends the run.
 pub type Lived<T = ()> = Result<T, String>;
 /// Where a process leaves its result.
 pub type Slot<T> = Arc<Mutex<Option<T>>>;
 
-/// The configuration file. Operators keep `join` current, and leave `nodes` as on the first day.
+/// The configuration file. Operators keep `join` current, and leave `nodes` as it was at the bootstrap.
 #[derive(Clone)]
 pub struct File {
     pub nodes: Nodes,
@@ -65,14 +66,14 @@ impl File {
 pub struct Node {
     pub machine: usize,
     pub address: SocketAddr,
-    /// It is started with `--listen`, because it cannot know its address.
+    /// Whether the node is started with `--listen`, because it cannot know its address.
     pub is_told_address: bool,
-    /// An operator has begun to remove it, so it may stop by itself.
+    /// Whether an operator has begun to remove the node, so that it may stop by itself.
     pub is_retired: bool,
 }
 
 pub struct World<'a> {
-    /// Its faults name nodes by their ids.
+    /// The plan of the run. Its faults name nodes by their ids, not by their machines.
     pub plan: &'a mut Plan,
     pub record: &'a Path,
     pub history: History,
@@ -86,13 +87,13 @@ pub struct World<'a> {
     pub bootstrap_members: usize,
     pub nodes: BTreeMap<NodeId, Node>,
     pub file: Arc<Mutex<File>>,
-    /// When it has last converged, and to what.
+    /// When the cluster last converged, and to which layout.
     pub converged: (Duration, Layout),
     /// The nodes of another cluster.
     pub neighbour: Option<Nodes>,
     /// How much longer than usual a packet between two nodes takes.
     pub link_takes: Duration,
-    /// The least of that time, from the first day to the last, if the nodes are far apart.
+    /// The minimum of that extra time throughout the run, if the nodes are far apart.
     pub distance: Duration,
     /// What becomes of every packet between two machines, if that is the same for all.
     pub all_packets: Option<Fate>,
@@ -104,11 +105,12 @@ pub struct World<'a> {
 }
 
 impl<'a> World<'a> {
-    /// So many `bootstrap_members` with empty disks. Nothing runs yet.
+    /// Creates the machines, and gives each of the `bootstrap_members` an empty disk. Nothing runs yet.
     pub fn new(plan: &'a mut Plan, record: &'a Path, bootstrap_members: usize) -> World<'a> {
         let mut rng = StdRng::seed_from_u64(plan.seed.first());
         let (network, machines) = Network::new((0..=INSPECTOR).map(|_| rng.random()), Network::SHORT_TIMEOUT);
-        let (nodes, join) = (process::nodes(&machines[..bootstrap_members]), Vec::new());
+        let nodes = process::nodes(&machines[..bootstrap_members]);
+        let join = Vec::new();
         let mut world = World {
             plan,
             record,
@@ -152,9 +154,10 @@ impl<'a> World<'a> {
         self.start_clients();
     }
 
-    /// Gives the next id a machine with an empty disk.
+    /// Places a node with the next id on `machine`, with an empty disk.
     pub fn place(&mut self, machine: usize) -> NodeId {
-        let (id, address) = (NodeId(self.plan.nodes as u8), self.address(machine, PORT));
+        let id = NodeId(self.plan.nodes as u8);
+        let address = self.address(machine, PORT);
         self.plan.nodes += 1;
         self.hosts[machine].machine.replace_disk();
         self.nodes.insert(
@@ -204,9 +207,10 @@ impl<'a> World<'a> {
         }
     }
 
-    /// `katakv serve`, with the file as it is now.
+    /// Starts a node as `katakv serve` does, with the current configuration file.
     pub fn start(&mut self, id: NodeId) {
-        let (config, (stop, stopped)) = (self.config(id), host::stop());
+        let config = self.config(id);
+        let (stop, stopped) = host::stop();
         let redis = self.plan.settings.redis;
         let main = async move {
             Driver::check_directory(&config.data)?;
@@ -220,7 +224,8 @@ impl<'a> World<'a> {
         let (file, router) = (self.file.lock().clone(), self.address(ROUTER, PORT));
         let mut config = process::router_config(router, file.nodes.clone());
         config.http = Some(self.address(ROUTER, HTTP_PORT).into());
-        let (client, reads) = (file.client(), Arc::clone(&self.old_reads));
+        let client = file.client();
+        let reads = Arc::clone(&self.old_reads);
         self.begin(ROUTER, async move {
             let router = Router::bind(config).await.expect("its address is free");
             let router = router.with_cluster_id(CLUSTER).with_join(file.join);
@@ -239,8 +244,10 @@ impl<'a> World<'a> {
             }
         });
         for number in self.plan.clients.clone() {
-            let (machine, is_routed) = (APPLICATIONS[number as usize % 2], number % 2 == 1);
-            let (file, history) = (Arc::clone(&self.file), self.history.clone());
+            let machine = APPLICATIONS[number as usize % 2];
+            let is_routed = number % 2 == 1;
+            let file = Arc::clone(&self.file);
+            let history = self.history.clone();
             let connect = move || match is_routed {
                 true => Client::with_router(router.into(), ClientOptions::default()),
                 false => file.lock().client(),
@@ -287,7 +294,7 @@ impl<'a> World<'a> {
         Ok(slot.lock().take().expect("it is there"))
     }
 
-    /// Asks the cluster something, with the file as it is now.
+    /// Runs `question` with a client that has the current configuration file, and waits for the result.
     pub fn ask<F>(&mut self, question: impl FnOnce(Client) -> F) -> Lived<F::Output>
     where
         F: Future<Output: Send> + Send + 'static,
@@ -297,7 +304,8 @@ impl<'a> World<'a> {
         self.finish(&slot)
     }
 
-    /// Asks as `katakv status` does: the client knows only the addresses of the file until it has the layout.
+    /// Like [`World::ask`], but fetches the layout first, as `katakv status` does. Until then, the client
+    /// knows only the addresses in the file.
     pub fn ask_all_nodes<F>(
         &mut self,
         question: impl FnOnce(Client) -> F + Send + 'static,
@@ -311,7 +319,7 @@ impl<'a> World<'a> {
         })
     }
 
-    /// A limit of `time` for a failover, with the round trips that it takes between distant nodes.
+    /// Extends the time limit of a failover by the round trips that it takes between distant nodes.
     pub fn with_round_trips(&self, time: Duration) -> Duration {
         time + FAILOVER_ROUND_TRIPS * 2 * self.distance
     }
@@ -332,12 +340,13 @@ impl<'a> World<'a> {
         Ok(())
     }
 
-    /// Adds a line to the story.
+    /// Adds a line to the story, which is printed if the run fails.
     pub fn tell(&mut self, what: String) {
         self.plan.told.push((self.now, self.phase, what));
     }
 
-    /// Lets a fault of `node` last while `meanwhile` happens. It excuses what it does in any other run.
+    /// Keeps a fault of `node` active while `meanwhile` runs. The checkers excuse its effects as in any other
+    /// run.
     pub fn with_fault<T>(
         &mut self,
         kind: FaultKind,
@@ -369,7 +378,7 @@ impl<'a> World<'a> {
     /// The active faults, each on the machine of its node.
     fn faults_of_machines(&self) -> Vec<Fault> {
         use FaultKind::{CutLink, Isolation, PacketLoss, SlowNetwork};
-        // A phase shapes these links itself. Its fault only excuses the consequences.
+        // A phase simulates these network faults itself. The fault in the plan only excuses the consequences.
         let is_shaped = |kind| matches!(kind, CutLink | Isolation | PacketLoss | SlowNetwork);
         let on_machine = |fault: &Fault| {
             let machine = self.nodes.get(&NodeId(fault.machine as u8))?.machine;

@@ -1,6 +1,6 @@
-//! Aims a fault at a piece of work. No seed has to be lucky: the work is provoked until a node reports its
-//! mechanism, and that node's disk then stalls until the fault has begun. `AimedPowerFailure` and `DiskError`
-//! are injected at a disk call instead.
+//! Aims a fault at a piece of work, without depending on a lucky seed. The work is provoked until a node
+//! reports its mechanism, and that node's disk then stalls until the fault has begun. `AimedPowerFailure` and
+//! `DiskError` are injected at a disk call instead.
 
 use super::probe::{Probe, finish};
 use super::{Outage, Work};
@@ -14,7 +14,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use std::time::Duration;
 
-/// How often the work is provoked, and how long it may then take to begin.
+/// How many times the work is provoked. Each time it must begin within `BEGINS_WITHIN`.
 const ATTEMPTS: u32 = 4;
 const BEGINS_WITHIN: Duration = Duration::from_secs(5);
 /// Shorter than an election timeout.
@@ -50,7 +50,7 @@ impl Injector {
         })
     }
 
-    /// Returns when the fault begins. Fails if the work never does.
+    /// Provokes the work, and returns when the fault begins. Fails if the work never begins.
     pub fn inject(&mut self, cluster: &mut Cluster<'_>, round: u32) -> anyhow::Result<()> {
         for attempt in 0..ATTEMPTS {
             if let Some(victim) = self.provoke(cluster, round, attempt)? {
@@ -83,7 +83,7 @@ impl Injector {
         self.write_until(cluster, bytes, |cluster| cluster.now >= until)
     }
 
-    /// Ends all faults, and waits until the cluster is whole.
+    /// Ends all faults, and waits until every replica has recovered.
     pub fn heal(&mut self, cluster: &mut Cluster<'_>) -> anyhow::Result<()> {
         cluster.end_faults(|_| true);
         for host in &mut cluster.hosts {
@@ -108,7 +108,8 @@ impl Injector {
         self.heal(cluster)
     }
 
-    /// Returns the victim once the work is under way: the leader in even rounds, and a follower in odd ones.
+    /// Provokes the work. Once it is under way, returns the victim: the leader in even rounds, and a follower
+    /// in odd ones.
     fn provoke(
         &mut self,
         cluster: &mut Cluster<'_>,
@@ -174,7 +175,7 @@ impl Injector {
         Ok(Some(victim))
     }
 
-    /// Makes the work due.
+    /// Creates the conditions that make the work due.
     fn prepare(&mut self, cluster: &mut Cluster<'_>, victim: usize, attempt: u32) -> anyhow::Result<()> {
         use FaultKind::{
             ConnectionReset, CutFromPeers, Kill, LateConnection, Move, PowerFailure, SlowNetwork,
@@ -182,7 +183,7 @@ impl Injector {
         let [leader, follower, _] = self.replicas;
         // A cut link would not do: TCP delivers the missed entries later. Resets let the follower keep its caches.
         let absence = if self.rng.random() { Kill } else { ConnectionReset };
-        // A node is away, and misses so many writes of this size.
+        // Choose a fault and its node, and the count and size of the writes that the node misses.
         let (kind, node, writes, bytes) = match self.outage.work {
             Work::Flush | Work::Checkpoint | Work::Rotation | Work::Idleness => return Ok(()),
             Work::Election => (CutFromPeers, leader, 0, 0),
@@ -212,7 +213,8 @@ impl Injector {
         };
         cluster.add_fault(self.fault(kind, node, UNTIL_HEALED));
         if matches!(self.outage.work, Work::SnapshotTransfer | Work::SnapshotInstall) {
-            // A leader keeps its log for a follower until that has been silent for an election timeout.
+            // A leader keeps its log for a follower until that follower has been silent for an election
+            // timeout.
             cluster.run_until(cluster.plan.settings.timeout_extension(), || false)?;
         }
         for left in (0..writes).rev() {
@@ -223,8 +225,9 @@ impl Injector {
         Ok(())
     }
 
-    /// Slow syncs make groups of records, slow tables let the log run ahead of the store, and a slow receiver keeps
-    /// the pages of a snapshot in flight.
+    /// Slows disks down, so that the fault finds more in progress. Slow syncs make groups of records, slow
+    /// tables let the log run ahead of the store, and a slow receiver keeps the pages of a snapshot in
+    /// flight.
     fn slow_down(&mut self, cluster: &mut Cluster<'_>, worker: usize) {
         let is_transfer = matches!(self.outage.work, Work::SnapshotTransfer | Work::Move);
         // Idle peers still report the times from before the slowdown, so a node that writes would hand its partitions over.
@@ -233,8 +236,8 @@ impl Injector {
             !is_transfer && !is_idle && self.outage.kind != FaultKind::SlowDisk && self.rng.random();
         for host in &mut cluster.hosts {
             host.sync_takes = 2 * STEP * u32::from(has_slow_syncs);
-            // Otherwise most transfers would begin again after a fault, and not resume. A full disk drops
-            // pages, and leaves the rest to that timeout.
+            // With the short timeout, most transfers would restart after a fault instead of resuming. A full
+            // disk keeps the short one, because it drops pages and relies on that timeout.
             host.machine
                 .set_real_transfer_timeout(self.outage.kind != FaultKind::FullDisk);
         }
@@ -248,7 +251,8 @@ impl Injector {
         }
     }
 
-    /// Sends one write after the other. They may fail, because two nodes may be impaired.
+    /// Sends one write after the other until `is_done`. The writes may fail, because two nodes may be
+    /// impaired.
     fn write_until(
         &mut self,
         cluster: &mut Cluster<'_>,
@@ -266,7 +270,8 @@ impl Injector {
 
     fn main_fault(&mut self, victim: usize, round: u32) -> Fault {
         let mut fault = self.fault(self.outage.kind, victim, NOTICED);
-        // Each round has the next `Fault::variant`. A disk that stays slow or hung has the second one on a leader, too.
+        // Each round has the next `Fault::variant`. For a disk that stays slow or hung, the third round
+        // repeats the second variant, so that it also hits a leader.
         let is_repeated = self.outage.timeouts.is_some() && fault.kind.slows_disk() && round == 2;
         let variant = if is_repeated { 1 } else { round % 3 };
         fault.severity = (f64::from(3 * self.rng.random_range(20..100) + variant) + 0.5) / 300.0;
@@ -275,7 +280,8 @@ impl Injector {
             FaultKind::AimedPowerFailure => return self.fault(FaultKind::PowerFailure, victim, STEP),
             // A node that ignores the error gets time to finish its work, and another one to restart.
             FaultKind::DiskError => fault.ends = 3 * BRIEF,
-            // A peer connects again at once after one reset, while earlier answers are still due. After many, it backs off.
+            // After one reset a peer reconnects at once, while earlier answers are still due. After many
+            // resets it backs off.
             FaultKind::ConnectionReset if round != 3 => return self.fault(fault.kind, victim, 3 * STEP),
             FaultKind::ConnectionReset => fault.severity /= 4.0,
             FaultKind::LostQuorum => fault.ends += ClientOptions::default().timeout,

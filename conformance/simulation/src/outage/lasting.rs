@@ -27,7 +27,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::io::{AsyncWriteExt, BufReader};
 
-/// The guaranteed time is this, plus one and a half times the longest election timeout.
+/// The fixed part of the guaranteed time. One and a half times the longest election timeout is added to it.
 const GUARANTEED: Duration = Duration::from_secs(3);
 /// A request counts as served only within this time. A client may first wait for a node that does not answer.
 const PROMPT: Duration = Duration::from_millis(1500);
@@ -36,7 +36,8 @@ const STEADY: Duration = Duration::from_secs(1);
 const PAUSE: Duration = Duration::from_millis(100);
 /// Within this time, probes and metrics must show a fault that clients have met.
 const SHOWN_WITHIN: Duration = Duration::from_secs(5);
-/// How many syncs of a crawling voter an election and a transfer may wait for, and how many one request may.
+/// How many of a slow voter's syncs an election and a transfer may wait for. The next constant says the same
+/// for one request.
 const SYNCS_PER_FAILOVER: u32 = 8;
 const SYNCS_PER_REQUEST: u32 = 4;
 
@@ -66,7 +67,7 @@ struct Guarantee {
 }
 
 impl Guarantee {
-    /// For a fault that begins now. `sync` is what each sync of the majority takes.
+    /// The guarantee for a fault that begins now. `sync` is how long each sync of the majority takes.
     fn from_now(cluster: &Cluster<'_>, sync: Duration) -> Guarantee {
         let election = cluster.plan.settings.timing().election_max * 3 / 2;
         Guarantee {
@@ -94,7 +95,7 @@ impl Outage {
         is_checked && suits_work && !self.load.follows_trace() && !loses_clients
     }
 
-    /// Whether the nodes record. A node that does exits where another one halts a replica.
+    /// Whether the nodes write event logs. A node that does so exits where another node would halt a replica.
     pub(crate) fn records(self, seed: u32) -> bool {
         self.timeouts.is_none() || !self.kind.fails_reads() && seed.is_multiple_of(2)
     }
@@ -144,8 +145,8 @@ impl Injector {
         self.await_report(cluster, &fault)
     }
 
-    /// If the faulty replica can still vote and log, makes the majority depend on it. In turn, the leader dies, the other
-    /// follower dies, and the leader gets the same fault.
+    /// If the faulty replica can still vote and log, makes the majority depend on it. Depending on the round,
+    /// the leader dies, the other follower dies, or the leader gets the same fault.
     pub fn add_second_fault(&mut self, cluster: &mut Cluster<'_>, round: u32) -> anyhow::Result<()> {
         use FaultKind::{CrawlingSyncs, DamagedTable, FullDisk, Kill, SlowDisk, UnreadableTable, WrongClock};
         let first = last_fault(cluster);
@@ -178,8 +179,9 @@ impl Injector {
             .context("after the second fault")
     }
 
-    /// Ends all faults. Every replica must then answer with the latest write, and every node must be dispensable.
-    pub fn await_wholeness(&mut self, cluster: &mut Cluster<'_>) -> anyhow::Result<()> {
+    /// Ends all faults. Every replica must then answer with the latest write, and every node must be ready
+    /// and safe to stop.
+    pub fn await_full_recovery(&mut self, cluster: &mut Cluster<'_>) -> anyhow::Result<()> {
         self.heal(cluster)?;
         let key = self.probe.key("hot", 0);
         let latest = self.probe.begin({
@@ -258,7 +260,8 @@ impl Injector {
         Ok(())
     }
 
-    /// Begins requests of a Rust client and of a Redis client. They have new keys, which no cache can answer for.
+    /// Begins requests of a Rust client and of a Redis client. They use new keys, so that no cache can answer
+    /// them.
     fn send(&mut self, cluster: &Cluster<'_>, requests: Requests) -> Pending<()> {
         let number = (cluster.now.as_millis() / STEP.as_millis()) as u32;
         let [new, unknown, of_redis] = ["new", "unknown", "redis"].map(|name| self.probe.key(name, number));
@@ -343,7 +346,7 @@ fn last_fault(cluster: &Cluster<'_>) -> Fault {
     cluster.plan.faults.last().expect("a fault was injected").clone()
 }
 
-/// Whether the errors that pass are over, so that only faults are left that stay.
+/// Whether the latest fault is a lasting one, or is a transient one that has ended.
 fn are_lasting(cluster: &Cluster<'_>) -> bool {
     let fault = last_fault(cluster);
     fault.kind.is_masked() || cluster.now >= fault.ends

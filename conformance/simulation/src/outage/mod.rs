@@ -76,8 +76,8 @@ pub struct Outage {
     pub kind: FaultKind,
     pub work: Work,
     pub load: Load,
-    /// If set, the outage is a *lasting* one: the servers run as in production, with election timeouts of so many
-    /// times the default, and must serve within the guaranteed time while the fault stays.
+    /// If set, the outage is a *lasting* one: the servers run as in production, with the default election
+    /// timeouts multiplied by this factor, and must serve within the guaranteed time while the fault stays.
     pub timeouts: Option<u32>,
 }
 
@@ -168,7 +168,8 @@ impl Outage {
         }
     }
 
-    /// Whether a third round hits the router. The other clients would not connect again.
+    /// Whether a third round hits the router. Scripted sessions and web applications are spared, because they
+    /// would not reconnect.
     fn hits_router(self) -> bool {
         self.timeouts.is_none()
             && !self.kind.is_of_node()

@@ -24,7 +24,8 @@ use tokio::sync::{mpsc, oneshot};
 pub(super) const RECOVERY_MAX: Duration = Duration::from_secs(45);
 /// These keys are written once, so no later write hides their loss. They give a snapshot many pages.
 const COLD_KEYS: u32 = 40;
-/// Each write adds a key, which is deleted for good so many writes later. These keys are on a snapshot's first pages.
+/// Each write adds a key, which is deleted for good this many writes later. These keys are on a snapshot's
+/// first pages.
 const BRIEF_KEYS: u32 = 4;
 
 type Job = Box<dyn FnOnce(Client, client::Cluster) -> BoxFuture<'static, ()> + Send>;
@@ -45,7 +46,7 @@ pub fn finish<T>(cluster: &mut Cluster<'_>, mut pending: Pending<T>) -> anyhow::
 }
 
 impl Probe {
-    /// The process ends when the probe is dropped.
+    /// Starts the probe's process, which ends when the probe is dropped.
     pub fn start(cluster: &mut Cluster<'_>, partition: Partition) -> Probe {
         let (jobs, mut queue) = mpsc::unbounded_channel::<Job>();
         let nodes = cluster.nodes.clone();
@@ -82,7 +83,8 @@ impl Probe {
         key_in(self.partition, &format!("{name}{number}")).into()
     }
 
-    /// Begins a write of about so many `bytes`, which lets the log grow, but not the partition. It yields the leader.
+    /// Begins a write of about `bytes` bytes, which grows the log but not the partition. Its result is the
+    /// leader's number.
     pub fn write(&mut self, bytes: usize, level: AckLevel) -> Pending<usize> {
         let put = |key, bytes| Op::Put {
             key,
@@ -93,7 +95,8 @@ impl Probe {
         if self.writes == 0 {
             ops.extend((0..COLD_KEYS).map(|number| put(self.key("cold", number), 0)));
         }
-        let (added, number) = (Arc::clone(&self.added), self.writes + BRIEF_KEYS);
+        let added = Arc::clone(&self.added);
+        let number = self.writes + BRIEF_KEYS;
         self.writes += 1;
         let conditions = Vec::new();
         self.begin(move |client, _| async move {
@@ -107,7 +110,8 @@ impl Probe {
         })
     }
 
-    /// Waits until the cluster is whole, and compares the partition's replicas. Returns their nodes, the leader first.
+    /// Waits until every replica has recovered, and compares the partition's replicas. Returns their nodes,
+    /// the leader first.
     pub fn await_recovery(&mut self, cluster: &mut Cluster<'_>) -> anyhow::Result<[usize; REPLICAS]> {
         let deadline = cluster.now + RECOVERY_MAX + cluster.plan.settings.election_delay();
         let replicas = loop {
@@ -125,7 +129,8 @@ impl Probe {
         Ok(replicas)
     }
 
-    /// Fails unless each partition has a leader, and three replicas that count.
+    /// Returns the nodes of the probe's partition, the leader first. Fails unless each partition has a
+    /// leader, and three replicas that count.
     fn replicas(&self, cluster: &mut Cluster<'_>) -> anyhow::Result<[usize; REPLICAS]> {
         let status = finish(
             cluster,
@@ -163,7 +168,7 @@ impl Probe {
             keys_max: SCAN_KEYS_MAX,
             bytes_max: SCAN_BYTES_MAX,
         };
-        // A scan bypasses the read cache.
+        // Also read one key, because a scan bypasses the read cache.
         let key = self.key("hot", 0);
         let reads = [RequestBody::Read { key, seen }, RequestBody::Scan { scan, seen }].into_iter();
         let reads =
@@ -185,7 +190,8 @@ impl Probe {
                 );
             }
             for (other, other_at, others) in &pages {
-                // An item has existed from its version up to its page, and a cold one stays.
+                // An item has existed from its version up to the state of its page. A cold key also exists in
+                // every later state.
                 let mut due = items.iter().filter(|(key, found)| {
                     found.version <= *other_at && (other_at <= at || key.starts_with(cold.as_bytes()))
                 });

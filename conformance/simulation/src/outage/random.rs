@@ -15,11 +15,13 @@ pub(crate) fn partition(load: Load) -> Partition {
     Partition(if load == Load::Pipelines { 2 } else { 0 })
 }
 
-/// Returns what is wrong, and the timeline of the run. The nodes write their event logs to `record`.
+/// Runs an outage. Returns its verdict and, after a failure, the timeline of the run. The nodes write their
+/// event logs to `record`.
 pub(crate) fn run(outage: Outage, seed: u32, record: &Path) -> (anyhow::Result<()>, String) {
     let mut plan = Plan {
         segment_bytes: Outage::SEGMENT_BYTES * if outage.load == Load::LargeValues { 2 } else { 1 },
-        // Other work needs its leader to stay until the fault.
+        // Only these kinds of work run with the balancer. The others need their leader to stay until the
+        // fault.
         balance_after: matches!(outage.work, Work::Flush | Work::Checkpoint).then_some(BALANCE_AFTER),
         ..Plan::manual(seed, outage.nodes())
     };
@@ -48,12 +50,13 @@ fn inject_all_rounds(cluster: &mut Cluster<'_>, outage: Outage) -> anyhow::Resul
     for round in 0..outage.rounds() {
         if outage.timeouts.is_some() {
             injector.inject_lasting(cluster, round)?;
-            // Until then, nothing but the probe's own requests may show the fault to an idle cluster.
+            // Start the clients only now. Until now, only the probe's own requests may reveal the fault to an
+            // idle cluster.
             if outage.work == Work::Idleness && round + 1 == outage.rounds() {
                 start_clients(cluster, outage.load);
             }
             injector.add_second_fault(cluster, round)?;
-            injector.await_wholeness(cluster)?;
+            injector.await_full_recovery(cluster)?;
             continue;
         }
         injector.inject(cluster, round)?;
@@ -66,7 +69,7 @@ fn inject_all_rounds(cluster: &mut Cluster<'_>, outage: Outage) -> anyhow::Resul
     injector.end(cluster)
 }
 
-/// The clients run until the history is closed.
+/// Starts the clients of `load`, which run until the history is closed.
 fn start_clients(cluster: &mut Cluster<'_>, load: Load) {
     let numbers = match load {
         Load::Pipelines => REDIS_CLIENTS,

@@ -3,7 +3,7 @@
 use super::{Fault, FaultKind};
 use std::io;
 
-/// What happens, to `names` of the machines.
+/// Describes a fault in words. `names` returns the name of a machine.
 pub fn describe(fault: &Fault, names: impl Fn(usize) -> String) -> String {
     let [machine, other, third] = [fault.machine, fault.other, fault.third].map(names);
     let percent = fault.severity * 100.0;

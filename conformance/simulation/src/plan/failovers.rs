@@ -10,7 +10,8 @@ const COUNT: usize = 9;
 const EVERY: Duration = Duration::from_millis(1500);
 /// How long after the last fault every request must succeed.
 const RECOVERY: Duration = Duration::from_secs(3);
-/// A leader that is cut off still acknowledges writes at level `leader`, which are then lost.
+/// The kinds of faults to draw from. A leader that is cut off still acknowledges writes at level `leader`,
+/// which are then lost.
 const KINDS: [FaultKind; 4] = [
     FaultKind::CutFromPeers,
     FaultKind::CutFromPeers,

@@ -1,4 +1,4 @@
-//! What can go wrong.
+//! The kinds of faults, and what each does to a machine.
 
 use clap::ValueEnum;
 use katakv_core::{NodeId, REPLICAS};
@@ -92,17 +92,17 @@ pub enum FaultKind {
 /// A fault of one run.
 #[derive(Clone, Debug)]
 pub struct Fault {
-    /// Its place in the run.
+    /// The fault's number in the run.
     pub number: usize,
     pub kind: FaultKind,
     pub begins: Duration,
     pub ends: Duration,
     pub machine: usize,
-    /// Another machine, for faults between two, and one more. For a move: the node of its joining replica,
-    /// and its partition.
+    /// A second machine, for faults that involve two. `third` is a third one. For a move, `other` is the node
+    /// of the joining replica, and `third` is the partition.
     pub other: usize,
     pub third: usize,
-    /// From 0 to 1.
+    /// How severe the fault is, from 0 to 1.
     pub severity: f64,
 }
 
@@ -111,13 +111,13 @@ pub struct Fault {
 const ROLLBACK_CHECK: Duration = Duration::from_secs(5);
 /// Stands for any node other than the one whose disk goes back.
 const ANYBODY: NodeId = NodeId(u8::MAX);
-/// So much later than it could, one of them answers.
+/// How long one peer delays its answer to the rollback check.
 const LATE_ANSWER: Duration = Duration::from_millis(400);
-/// A disk stops so long before the power fails: so there are writes that it has not finished.
+/// A disk stops this long before the power fails, so that it has unfinished writes.
 const POWER_FAILS: Duration = Duration::from_millis(40);
-/// For how long a node runs at the end of an aimed fault, and has been away before at least.
+/// How long a node runs at the end of an aimed fault. It has been away for at least as long before that.
 pub(super) const AIMING: Duration = Duration::from_millis(1500);
-/// After which moments the power may fail, and within how many disk calls.
+/// The mechanisms after which the power may fail, within `AIMED_CALLS` disk calls.
 const AIMS: [Mechanism; 5] = [
     Mechanism::Purge,
     Mechanism::LogRepair,
@@ -130,7 +130,7 @@ const AIMED_CALLS: usize = 16;
 const READ_ERRNOS: [i32; 9] = [117, 5, 22, 74, 5, 2, 110, 12, 24];
 
 impl FaultKind {
-    /// No seed draws these. They need the aim and the timing of an outage.
+    /// The kinds that no seed draws, because they need the aim and the timing of an outage.
     pub(super) const ONLY_IN_OUTAGES: [FaultKind; 4] = [
         FaultKind::DiskError,
         FaultKind::ConnectionReset,
@@ -138,7 +138,8 @@ impl FaultKind {
         FaultKind::LostQuorum,
     ];
 
-    /// No seed draws these either. Only [an outage that lasts](crate::outage::Outage::timeouts) checks them.
+    /// Further kinds that no seed draws. Only [an outage that lasts](crate::outage::Outage::timeouts) checks
+    /// them.
     pub(crate) const ONLY_IN_LASTING_OUTAGES: [FaultKind; 6] = [
         FaultKind::UnreadableTable,
         FaultKind::ReadErrors,
@@ -153,7 +154,7 @@ impl FaultKind {
         value.get_name().to_owned()
     }
 
-    /// Whether it happens to nodes only.
+    /// Whether this kind of fault happens only to nodes.
     pub(crate) fn is_of_node(self) -> bool {
         !matches!(
             self,
@@ -176,7 +177,7 @@ impl FaultKind {
             || FaultKind::ONLY_IN_LASTING_OUTAGES.contains(&self) && self != FaultKind::ReadErrors
     }
 
-    /// Whether the fault is one of a node's disk that may stay.
+    /// Whether this is a disk fault that can be a lasting one.
     pub(crate) fn is_of_disk(self) -> bool {
         self.fails_reads()
             || self.slows_disk()
@@ -241,17 +242,20 @@ impl Fault {
         }
     }
 
-    /// When its peers must keep running, because the peers alone know what the node has forgotten.
+    /// The time span in which the node's peers must keep running, because they alone know what the node has
+    /// forgotten.
     pub(super) fn needs_peers(&self) -> Option<(Duration, Duration)> {
         self.kind
             .goes_back()
             .then(|| (self.begins, self.ends + ROLLBACK_CHECK))
     }
 
-    /// What it may do to each node, and from when until when. Nobody knows beforehand when a rebuild is over.
+    /// The classes of this fault in the fault model, each with its node and its time span. A lost disk counts
+    /// for ever, because the end of its rebuild is not known in advance.
     fn classes(&self) -> Vec<(NodeId, FaultClass, Range<Duration>)> {
-        let (own, during) = (NodeId(self.machine as u8), self.begins..self.ends);
-        // These happen to their machine alone. The others may hold up anybody.
+        let own = NodeId(self.machine as u8);
+        let during = self.begins..self.ends;
+        // These kinds affect only their own machine. The others may hold up any node.
         let is_alone = matches!(
             self.kind,
             FaultKind::Kill | FaultKind::PowerFailure | FaultKind::Stop
@@ -268,7 +272,7 @@ impl Fault {
         all
     }
 
-    /// Whether the store promises to survive both in one run.
+    /// Whether the store promises to survive both this fault and `other` in one run.
     ///
     /// A run whose faults are drawn ahead lets only one node lose data, because nobody knows beforehand when
     /// a rebuild ends. The bootstrap and operations runs lose several disks.
@@ -282,7 +286,7 @@ impl Fault {
         })
     }
 
-    /// Whether the process of `machine` does not run because of it.
+    /// Whether the fault keeps the process of `machine` from running.
     pub fn keeps_down(&self, machine: usize, is_node: bool, now: Duration) -> bool {
         match self.kind {
             FaultKind::AimedPowerFailure => self.machine == machine && now + AIMING < self.ends,
@@ -310,13 +314,13 @@ impl Fault {
         (self.severity < 0.25).then(|| Duration::from_secs(1).mul_f64(self.severity))
     }
 
-    /// After which moment an aimed power failure comes, and after how many disk calls.
+    /// The mechanism after which an aimed power failure comes, and the number of disk calls in between.
     pub fn aim(&self) -> (Mechanism, u32) {
         let drawn = self.draw(AIMS.len() * AIMED_CALLS);
         (AIMS[drawn % AIMS.len()], (drawn / AIMS.len()) as u32)
     }
 
-    /// What hangs or crawls on a disk.
+    /// The kinds of disk work that the fault slows down or hangs.
     pub fn disk_work(&self) -> &'static [DiskWork] {
         match self.variant() {
             0 => &[DiskWork::Log],
@@ -362,11 +366,11 @@ impl Fault {
         (self.begins..self.ends).contains(&now)
     }
 
-    /// Whether the process of `machine` stands still because of it.
+    /// Whether the fault pauses the process of `machine`.
     pub fn pauses(&self, machine: usize, now: Duration) -> bool {
         match self.kind {
             FaultKind::Pause => self.machine == machine && self.is_active(now),
-            // The only one that knows what was forgotten.
+            // Pause the only peer that knows what the node has forgotten.
             FaultKind::OldDisk => {
                 self.other == machine && (self.ends..self.ends + LATE_ANSWER).contains(&now)
             }
@@ -374,11 +378,11 @@ impl Fault {
         }
     }
 
-    /// Whether an active fault takes all packets from and to `machine`.
+    /// Whether the fault, while it is active, drops all packets from and to `machine`.
     pub fn isolates(&self, machine: usize) -> bool {
         match self.kind {
             FaultKind::Isolation => self.machine == machine,
-            // So that something depends on what the node forgets.
+            // Isolate the third node, so that commits depend on what the faulty node will forget.
             FaultKind::OldDisk => self.third == machine,
             _ => false,
         }
@@ -395,7 +399,7 @@ impl Fault {
         now < fails && fails <= now + POWER_FAILS
     }
 
-    /// How far a clock is ahead because of it at `now`.
+    /// How far the fault has set its machine's clock ahead at `now`.
     pub fn clock_ahead(&self, now: Duration) -> Duration {
         match self.kind {
             FaultKind::ClockDrift => now.saturating_sub(self.begins).mul_f64(self.severity / 10.0),

@@ -1,5 +1,6 @@
-//! Faults that stay, as in the liveness mode of TigerBeetle's simulator: one node is sick until the run ends, and all
-//! other machines are healthy. They are a majority of every partition, so the cluster has to serve.
+//! Lasting faults, as in the liveness mode of TigerBeetle's simulator: one node is faulty until the run ends,
+//! and all other machines are healthy. The healthy nodes are a majority of every partition, so the cluster
+//! has to serve.
 
 use super::{Fault, FaultKind};
 use rand::RngExt;
@@ -9,10 +10,10 @@ use std::time::Duration;
 
 /// How long the faults stay.
 pub(super) const PHASE: Duration = Duration::from_secs(10);
-/// They begin within this time.
+/// The faults begin within this time after the start of the phase.
 const ONSET: Duration = Duration::from_secs(3);
 
-/// What a node can have for good.
+/// The kinds of faults that can last.
 pub(super) const KINDS: [FaultKind; 11] = [
     FaultKind::HungDisk,
     FaultKind::SlowDisk,
@@ -27,7 +28,8 @@ pub(super) const KINDS: [FaultKind; 11] = [
     FaultKind::Kill,
 ];
 
-/// Draws one to three faults of one node, in a phase that begins at `begins`. Its output may block, too.
+/// Draws one to three faults of one node, in a phase that begins at `begins`. The node's output may block
+/// too.
 pub(super) fn draw(rng: &mut StdRng, nodes: usize, begins: Duration) -> Vec<Fault> {
     let mut machines: Vec<usize> = (0..nodes).collect();
     machines.shuffle(rng);

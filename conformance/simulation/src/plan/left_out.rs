@@ -1,4 +1,4 @@
-//! What can be left out of a run: so a failing one becomes short enough to understand.
+//! The parts that can be left out of a run, so that a failing run becomes short enough to understand.
 
 use super::fault::{Fault, FaultKind};
 use super::seed::Seed;
@@ -17,7 +17,7 @@ pub enum Part {
     Client(u32),
 }
 
-/// What is left out.
+/// The parts that are left out of a run.
 pub type LeftOut = BTreeSet<Part>;
 
 impl Seed {

@@ -1,4 +1,4 @@
-//! What happens in a run: how many nodes there are, and which faults come when. It follows from the seed.
+//! The plan of a run: how many nodes there are, and which faults come when. The seed decides all of it.
 //!
 //! No cluster is damaged beyond what the specification promises to survive: see `Fault::goes_with`.
 
@@ -28,25 +28,25 @@ use std::time::Duration;
 
 /// When the first fault may come. The cluster has elected its leaders by then.
 const CALM: Duration = Duration::from_secs(1);
-/// How long the faults of one number last.
+/// How long a phase lasts. Each number of a seed draws the faults of one phase.
 const PHASE: Duration = Duration::from_secs(8);
-/// How many faults a number has at most.
+/// The most faults that are drawn for one phase.
 const FAULTS_MAX: usize = 10;
-/// How long a fault lasts.
+/// The shortest and the longest duration of a fault.
 const FAULT_MIN: Duration = Duration::from_millis(30);
 const FAULT_MAX: Duration = Duration::from_secs(4);
 /// For how long a restarted node is busy with repairs and snapshots.
 const RECOVERING: Duration = Duration::from_millis(500);
-/// How long after the last fault the cluster is whole again, so that one node may fall sick for good.
+/// How long after the last fault the cluster has fully recovered, so that the lasting faults may begin.
 const RECOVERED: Duration = Duration::from_secs(6);
 /// After how long a leader transfers a partition that another node should lead.
 pub const BALANCE_AFTER: Duration = Duration::from_secs(2);
-/// The last four are clients of Redis.
+/// How many clients a run has. The last four are Redis clients.
 const CLIENTS: u32 = 16;
 /// The numbers of the web applications, which are the only clients of a `W` seed.
 pub const WEB_CLIENTS: RangeInclusive<u32> = 17..=18;
 const TIMER_FACTOR_MAX: u32 = 3;
-/// The smallest segments.
+/// The smallest size of a WAL segment.
 pub const SEGMENT_BYTES: u64 = 16 << 10;
 
 /// What happens in one run.
@@ -58,13 +58,13 @@ pub struct Plan {
     pub timer_factor: u32,
     pub settings: Settings,
     pub clients: BTreeSet<u32>,
-    /// In the order in which they were drawn.
+    /// The faults, in the order in which they were drawn.
     pub faults: Vec<Fault>,
     /// When all faults are over, and the clients end.
     pub ends: Duration,
-    /// If the last faults stay: from when on nothing is left of the others.
+    /// If the last faults are lasting ones: the time from which the earlier faults have no more effect.
     pub lasting_from: Option<Duration>,
-    /// As in the configuration of a node.
+    /// The nodes' setting of the same name.
     pub balance_after: Option<Duration>,
     /// The bounds of each replica.
     pub limits: Limits,
@@ -80,7 +80,7 @@ impl Plan {
         let mut rng = StdRng::seed_from_u64(seed.first());
         let nodes = rng.random_range(2..=5).max(3);
         let timer_factor = rng.random_range(1..=TIMER_FACTOR_MAX);
-        // The bound on an operation is that of the usual timers.
+        // The time limits of these runs' operations assume the usual timers.
         let timer_factor = if seed.is_lasting() || seed.is_web() {
             1
         } else {
@@ -88,14 +88,16 @@ impl Plan {
         };
         let balance_after = rng.random::<bool>().then_some(BALANCE_AFTER);
         let mut faults: Vec<Fault> = Vec::new();
-        let (mut begins, mut moves) = (CALM, moves::Moves::new(nodes));
+        let mut begins = CALM;
+        let mut moves = moves::Moves::new(nodes);
         let (ending, staying) = seed
             .numbers()
             .split_at(seed.numbers().len() - usize::from(seed.is_lasting()));
         for number in ending {
             let mut rng = StdRng::seed_from_u64(*number);
             let mut drawn = draw(&mut rng, nodes, begins);
-            // Otherwise there would hardly ever be such faults.
+            // Consider the faults that need running peers first. Otherwise they would nearly always conflict
+            // with an earlier one.
             drawn.sort_by_key(|fault| fault.needs_peers().is_none());
             drawn.extend(moves.draw(*number, begins..begins + PHASE));
             for fault in drawn {
@@ -169,7 +171,7 @@ impl Plan {
         }
     }
 
-    /// Whether an operator moves a partition in it.
+    /// Whether an operator moves a replica during the run.
     pub fn has_moves(&self) -> bool {
         self.faults.iter().any(|fault| fault.kind == FaultKind::Move)
     }
@@ -195,22 +197,23 @@ fn draw(rng: &mut StdRng, nodes: usize, begins: Duration) -> Vec<Fault> {
     let kinds = kinds.filter(|kind| !FaultKind::ONLY_IN_LASTING_OUTAGES.contains(kind));
     let count = rng.random_range(1..=6);
     let mut kinds = kinds.sample(rng, count);
-    // It has many places to hit.
+    // Draw this kind more often, because it has many disk calls to hit.
     kinds.extend(rng.random_ratio(1, 3).then_some(FaultKind::AimedPowerFailure));
     let mut faults = Vec::new();
     while faults.len() < FAULTS_MAX && rng.random_ratio(9, 10) {
         let kind = *kinds.choose(rng).expect("there is a kind");
         let machines = match kind.is_of_node() {
             true => nodes,
-            // The router and the clients, too.
+            // The fault may also hit the router or the applications.
             false => nodes + 3,
         };
-        // Three different ones.
+        // Choose three different machines.
         let mut others: Vec<usize> = (0..machines).collect();
         others.shuffle(rng);
         let from = begins + PHASE.mul_f64(rng.random::<f64>());
         let ratio = FAULT_MAX.as_secs_f64() / FAULT_MIN.as_secs_f64();
-        let (lasts, severity) = (FAULT_MIN.mul_f64(ratio.powf(rng.random())), rng.random());
+        let lasts = FAULT_MIN.mul_f64(ratio.powf(rng.random()));
+        let severity = rng.random();
         // Damage that any read may meet costs its node the leadership long before a snapshot is read.
         let is_cold = kind == FaultKind::DamagedTable && severity < 0.5;
         let kind = if is_cold { FaultKind::ColdBlock } else { kind };
@@ -228,7 +231,7 @@ fn draw(rng: &mut StdRng, nodes: usize, begins: Duration) -> Vec<Fault> {
             third: others[2],
             severity,
         };
-        // A rolling restart, sometimes.
+        // Sometimes a stop becomes a rolling restart.
         if kind == FaultKind::Stop && rng.random_ratio(1, 3) {
             let share = (begins + PHASE - from) / nodes as u32;
             faults.extend((0..nodes).map(|machine| {
@@ -243,7 +246,7 @@ fn draw(rng: &mut StdRng, nodes: usize, begins: Duration) -> Vec<Fault> {
             continue;
         }
         faults.push(fault.clone());
-        // It fails again while it recovers, sometimes, and then mostly soon.
+        // Sometimes the node fails again while it recovers, usually soon after its restart.
         if (matches!(kind, FaultKind::Kill | FaultKind::PowerFailure) || kind.goes_back())
             && rng.random_ratio(1, 2)
         {

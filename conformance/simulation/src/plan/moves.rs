@@ -1,4 +1,4 @@
-//! Moves of the partitions that the clients use. They are drawn apart from the other faults.
+//! Moves of the partitions that the clients use. They are drawn separately from the other faults.
 
 use super::{Fault, FaultKind};
 use katakv_core::{NodeId, Partition, REPLICAS};
@@ -27,14 +27,16 @@ impl Moves {
         Moves { nodes, replicas }
     }
 
-    /// The moves of the phase that `number` decides, one after the other. Two of three phases have some.
+    /// Draws the moves of the phase that `number` decides. They happen one after the other. Two of three
+    /// phases have moves.
     pub(super) fn draw(&mut self, number: u64, phase: Range<Duration>) -> Vec<Fault> {
         let mut rng = StdRng::seed_from_u64(number.rotate_left(32));
         let has_moves = self.nodes > REPLICAS && rng.random_ratio(2, 3);
         let count = rng.random_range(1..=MOVES_MAX);
         let share = (phase.end - phase.start) / count;
         let draw = |turn: u32| {
-            let (partition, place) = (rng.random_range(0..PARTITIONS), rng.random_range(0..REPLICAS));
+            let partition = rng.random_range(0..PARTITIONS);
+            let place = rng.random_range(0..REPLICAS);
             let replicas = &mut self.replicas[partition];
             let others = (0..self.nodes as u8)
                 .map(NodeId)

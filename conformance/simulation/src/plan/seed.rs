@@ -1,11 +1,11 @@
-//! The numbers from which a run follows.
+//! Seeds: the numbers that decide a run.
 
 use std::fmt;
 use std::str::FromStr;
 
-/// `17` is a run. `17.5` is the same run, continued with the faults of 5. In `L17` the faults stay. `Y17` is
-/// an operations run, in which nodes and addresses change. `B17` is about the bootstrap, and `W17` about web
-/// applications.
+/// The seed of a run. `17` is a plain run, and `17.5` is the same run, continued with the faults of 5. In
+/// `L17` the faults stay. `Y17` is an operations run, in which nodes and addresses change. `B17` tests the
+/// bootstrap, and `W17` has web applications.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Seed(Vec<u64>, &'static str);
 
@@ -14,7 +14,7 @@ const OPERATIONS: &str = "Y";
 const BOOTSTRAP: &str = "B";
 const WEB: &str = "W";
 
-/// The text is no seed.
+/// The text is not a valid seed.
 #[derive(Debug, thiserror::Error)]
 #[error(
     "a seed is a number, such as 17, or several, such as 17.5. With an L before it, its last faults stay. Y17 is an operations run, B17 is a bootstrap, and W17 has web applications"
@@ -26,7 +26,7 @@ impl Seed {
         Seed(vec![number], "")
     }
 
-    /// The same, but the faults of its last number stay.
+    /// Returns the same seed, except that the faults of its last number stay.
     pub fn lasting(self) -> Seed {
         Seed(self.0, LASTING)
     }
@@ -35,7 +35,8 @@ impl Seed {
         self.1 == LASTING
     }
 
-    /// The operations run of its last number. It continues no other run.
+    /// Returns the seed of an operations run, with only this seed's last number. Such a run continues no
+    /// other.
     pub fn operations(self) -> Seed {
         Seed(Vec::from_iter(self.0.last().copied()), OPERATIONS)
     }
@@ -44,7 +45,7 @@ impl Seed {
         self.1 == OPERATIONS
     }
 
-    /// The bootstrap of its last number. It continues no other run, either.
+    /// Returns the seed of a bootstrap run, with only this seed's last number. Such a run continues no other.
     pub fn bootstrap(self) -> Seed {
         Seed(self.operations().0, BOOTSTRAP)
     }
@@ -53,7 +54,8 @@ impl Seed {
         self.1 == BOOTSTRAP
     }
 
-    /// The run of its last number with web applications and repeated failovers. It continues no other run.
+    /// Returns the seed of a run with web applications and repeated failovers, with only this seed's last
+    /// number. Such a run continues no other.
     pub fn web(self) -> Seed {
         Seed(self.operations().0, WEB)
     }
@@ -72,17 +74,17 @@ impl Seed {
         self.first() % 3 == 2 && !self.is_bootstrap()
     }
 
-    /// The same numbers, and then the faults of `number`. All of its faults end.
+    /// Returns the seed that continues this run with the faults of `number`. None of its faults are lasting.
     pub fn continued(&self, number: u64) -> Seed {
         Seed([&self.0[..], &[number]].concat(), "")
     }
 
-    /// It decides everything but the later faults.
+    /// The seed's first number, which decides everything but the faults of later phases.
     pub fn first(&self) -> u64 {
         self.0[0]
     }
 
-    /// One for each phase of the run.
+    /// The seed's numbers, one for each phase of the run.
     pub fn numbers(&self) -> &[u64] {
         &self.0
     }

@@ -12,7 +12,7 @@ const ELECTION_RANGE_MAX: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// How many times longer than by default the longest election timeout is. The heartbeats stay as they are.
+    /// The factor by which the longest election timeout exceeds its default. The heartbeats stay as they are.
     pub timeouts: u32,
     /// Whether the nodes run with `--record`. Only then can their steps be validated, and only otherwise can a replica halt.
     pub records: bool,
@@ -40,7 +40,7 @@ impl Settings {
         }
     }
 
-    /// Settings as in production, but for a scrub whose passes fit into a run.
+    /// Settings as in production, except that the scrub is frequent enough for its passes to fit into a run.
     pub fn shipped() -> Settings {
         Settings {
             records: false,
@@ -53,7 +53,8 @@ impl Settings {
         }
     }
 
-    /// Half of the seeds that have only faults that stay run the scrub. All seeds record, because their steps are validated.
+    /// Returns the settings of a seed. Of the seeds that have only lasting faults, half run the scrub. All
+    /// seeds record, because their steps are validated.
     pub(super) fn of(seed: &Seed) -> Settings {
         match seed.numbers() {
             [number] if seed.is_lasting() && number / 4 % 2 == 1 => Settings {

@@ -100,7 +100,8 @@ impl<'a> Port<'a> {
         }));
         self.settle()?;
         let connection = connection.try_recv()?;
-        // A new connection takes one request at a time, and twice as many in each further round.
+        // Warm the connection up: a new one takes one request at a time, and twice as many in each further
+        // round.
         for _ in 0..4 {
             connection.send("PING");
             self.settle()?;
@@ -212,12 +213,13 @@ fn elsewhere() -> Partition {
     others.next().expect("there are several partitions")
 }
 
-/// The port reads any key of the partition to learn how far it has committed.
+/// Whether this is the read of an arbitrary key by which the port learns how far the partition has committed.
 fn reads_any_key(request: &RequestBody) -> bool {
     request.keys().eq([&any_key_in(super::partition())])
 }
 
-/// The model has no registrations, and only one partition. Each of the others has one entry, which is on all disks.
+/// Returns the reply to a request that the model does not have: a registration, or a request for another
+/// partition. Each other partition has one entry, which is on all disks.
 fn reply_outside_model(attempt: &Attempt) -> Option<Reply> {
     let on_all_disks = Reply::Written {
         at: FIRST,
@@ -239,7 +241,8 @@ fn reply_outside_model(attempt: &Attempt) -> Option<Reply> {
     })
 }
 
-/// The pipeline's settings, its calls, and a question for the connection's own token.
+/// Returns the Redis commands of a pipeline: its settings, its calls, and a request for the connection's own
+/// token.
 fn commands(pipeline: &Pipeline, token: Seen) -> String {
     let reads = if pipeline.reads_at_leader {
         "leader"
@@ -249,7 +252,8 @@ fn commands(pipeline: &Pipeline, token: Seen) -> String {
     let settings = format!("KATAKV LEVEL {}; KATAKV READS {reads}; ", pipeline.level);
     let mut commands = settings.clone();
     for call in &pipeline.calls {
-        let (key, value) = (call.key(), call.value().unwrap_or_default());
+        let key = call.key();
+        let value = call.value().unwrap_or_default();
         let with = match call.who {
             Who::Ann => format!("KATAKV WITH {} ", text(token)),
             Who::Bob => String::new(),
@@ -257,7 +261,7 @@ fn commands(pipeline: &Pipeline, token: Seen) -> String {
         commands += &match call.command {
             Command::Get(_) => format!("{with}GET {key}; "),
             Command::Set(_) => format!("{with}SET {key} {value}; "),
-            // A session of its own keeps the other partition out of the connection's token.
+            // A separate session keeps the other partition out of the connection's token.
             Command::SetElsewhere => format!(
                 "KATAKV WITH {} SET {} 0; ",
                 Session::default(),
@@ -273,7 +277,8 @@ fn commands(pipeline: &Pipeline, token: Seen) -> String {
     commands + "KATAKV TOKEN"
 }
 
-/// The replies to [`commands`]. The error `LOST` goes on after its range.
+/// Returns the expected replies to [`commands`]. For `LOST` this is only a prefix, because the real error
+/// continues after its range.
 fn lines(calls: &[Call], answers: &[(Answer, Option<Seen>)], own: Seen) -> Vec<String> {
     let mut lines = vec!["+OK".to_owned(); 2];
     for (call, (answer, token)) in calls.iter().zip(answers) {

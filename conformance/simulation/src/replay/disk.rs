@@ -25,19 +25,19 @@ struct State {
     node: NodeId,
     record: PathBuf,
     events: Option<EventLogReader>,
-    /// The inputs of the trace's replica that nobody has asked for yet.
+    /// The inputs of the trace's replica that [`Disk::take_inputs`] has not returned yet.
     inputs: Vec<Input>,
-    /// Whether that replica has appended a record that is in no group yet.
+    /// Whether the trace's replica has appended a record that is not in a group commit yet.
     has_appended: bool,
     sync: GroupSync,
-    /// The process is about to crash: the log stands still, and the store may flush.
+    /// Whether the process is about to crash. The log then stands still, and the store may flush.
     is_flushing: bool,
     /// Whether the store may flush once, for a compaction.
     may_flush: bool,
     waiting: Vec<Waker>,
 }
 
-/// The sync of a group with a record of the trace.
+/// The state of the sync of a group commit that has a record of the trace.
 #[derive(Clone, Copy, PartialEq)]
 enum GroupSync {
     None,
@@ -89,7 +89,7 @@ impl Disk {
         self.wake();
     }
 
-    /// Makes the waiting tasks ask their machine again.
+    /// Wakes the tasks that wait for the disk, so that they poll it again.
     pub fn wake(&self) {
         self.0.lock().waiting.drain(..).for_each(Waker::wake);
     }

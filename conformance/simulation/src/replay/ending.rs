@@ -21,7 +21,7 @@ use std::time::Duration;
 const PHASE_MAX: Duration = Duration::from_secs(30);
 
 impl Servers<'_> {
-    /// Ends a trace whose last state is `last`.
+    /// Runs the ending of a trace whose last state is `last`.
     pub(super) fn end(&mut self, last: &State, seed: u32, outage: Option<&Outage>) -> anyhow::Result<()> {
         let workload = &mut Workload::new(seed, outage.is_none());
         self.during = "when all faults have healed at the end".to_owned();
@@ -81,7 +81,8 @@ impl Servers<'_> {
         self.run_load(workload, 0)
     }
 
-    /// Each session sends so many random pipelines, and then writes and reads.
+    /// Has each session send this many random `pipelines`, and then write and read. Waits until all have
+    /// succeeded.
     pub(super) fn run_load(&mut self, workload: &mut Workload, pipelines: usize) -> anyhow::Result<()> {
         workload.begin_random(&self.sessions, pipelines);
         workload.begin_write_and_reads(&self.sessions);
@@ -103,7 +104,7 @@ impl Servers<'_> {
     /// Waits for the queued operations, none of which may fail.
     fn await_success(&mut self) -> anyhow::Result<()> {
         let first = self.sessions.history().len();
-        // An operation that has failed says more than the timeout that it has caused.
+        // Report a timeout last, because a failed operation says more than the timeout that it has caused.
         let ended = self.await_sessions();
         let history = self.sessions.history();
         for (number, finished) in history.iter().enumerate().skip(first) {
@@ -147,7 +148,8 @@ impl Servers<'_> {
         Ok(())
     }
 
-    /// Waits until three nodes hold `partition`, and have applied the same log. Returns them, and its last entry.
+    /// Waits until three nodes hold `partition`, and have applied the same log. Returns those nodes, and the
+    /// log's last entry.
     fn await_agreement(&mut self, partition: Partition) -> anyhow::Result<(Vec<NodeId>, EntryId)> {
         let mut applied = BTreeMap::new();
         for _ in 0..PHASE_MAX.div_duration_f64(STEP) as u32 {

@@ -213,10 +213,12 @@ impl Gate {
         );
     }
 
-    /// Sends on each connection the frame that precedes a node's first reply. A client that lacks it takes the node for one of 0.9.0.
+    /// Sends the frame that precedes a node's first reply on each connection. A client that does not get it
+    /// assumes that the node runs 0.9.0.
     pub fn name_no_bootstrap(&self, cluster: &Cluster<'_>) {
         let ends = Vec::from_iter(self.traffic().writers.keys().copied());
-        let (id, reply) = (progress::SIGN, ClientReply::Bootstrap(None));
+        let id = progress::SIGN;
+        let reply = ClientReply::Bootstrap(None);
         let frame = ServerFrame { id, reply };
         for (link, direction) in ends.into_iter().filter(|end| end.1 == Direction::FromNode) {
             self.write(cluster, link, direction, &frame);
@@ -272,7 +274,8 @@ impl Gate {
     }
 }
 
-/// The send buffer of a simulated connection is far larger than all that a replay sends.
+/// Writes `bytes` without waiting. That works because the send buffer of a simulated connection is far larger
+/// than all that a replay sends.
 fn write_now(writer: &Mutex<WriteHalf>, bytes: &[u8]) -> io::Result<()> {
     match Pin::new(&mut *writer.lock()).poll_write(&mut Context::from_waker(Waker::noop()), bytes)? {
         Poll::Ready(written) if written == bytes.len() => Ok(()),
@@ -296,7 +299,8 @@ impl Filter {
     fn passes(&mut self, content: &[u8]) -> bool {
         match content {
             [frame::VERSION, value @ ..] => self.hold(value).is_none(),
-            // Such a frame names the incarnations of the messages behind it. It must not apply to one that is released later.
+            // A `Starts` frame names the incarnations of the messages that follow it. Drop it, so that it
+            // does not apply to a message that is released later.
             [version, value @ ..] if *version == BOOTSTRAPS.0 && self.gate.traffic().holds_messages => {
                 !matches!(
                     (&self.hello, decode(value)),
@@ -359,7 +363,8 @@ impl Filter {
 }
 
 impl Traffic {
-    /// A snapshot counts as one message, which is sent with its first part. Returns `None` if the part passes.
+    /// Holds back one part of a snapshot, or returns `None` if the part passes. A snapshot counts as one
+    /// message, which is sent with its first part.
     fn hold_part(&mut self, from: NodeId, to: NodeId, frame: SnapshotFrame) -> Option<()> {
         if !self.holds_messages || matches!(frame.part, SnapshotPart::Stored { .. } | SnapshotPart::Rejected)
         {

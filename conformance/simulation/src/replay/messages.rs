@@ -63,9 +63,9 @@ impl Servers<'_> {
         Ok(())
     }
 
-    /// A server may drop an acknowledgement that it has sent before, and continues a transfer instead of beginning another.
-    /// A repeated acknowledgement would tell the leader nothing new, and in the model a snapshot is a single
-    /// message.
+    /// Whether a server may omit the model's message. It may drop an acknowledgement that it has sent before,
+    /// because that would tell the leader nothing new. It also continues a snapshot transfer instead of
+    /// beginning another, whereas in the model a snapshot is a single message.
     fn may_omit(&self, expected: &Sent) -> bool {
         let ends = |(from, to, message): &Sent| (*from, *to, message.epoch());
         match expected.2 {
@@ -79,7 +79,7 @@ impl Servers<'_> {
     }
 }
 
-/// The gate names the data of a snapshot by the id of its transfer.
+/// Returns the id of a snapshot's transfer, which the gate puts in place of the snapshot's data.
 fn transfer_of(message: &Message) -> Option<u64> {
     match message {
         Message::Snapshot { snapshot, .. } if let SnapshotData::Stored(id) = snapshot.state => Some(id),
@@ -87,9 +87,9 @@ fn transfer_of(message: &Message) -> Option<u64> {
     }
 }
 
-/// A message names its entries and its snapshot by their ids. The validator and the reads check what is in them.
-/// Contents are not compared here, because the replay may rename a key to keep all keys in one partition, and
-/// a server sends a snapshot's data separately.
+/// Describes a message for comparison, with only the ids of its entries and of its snapshot. Their contents
+/// are not compared here, because the replay may rename a key to keep all keys in one partition, and a server
+/// sends a snapshot's data separately. The validator and the reads check the contents.
 fn describe((from, to, message): &Sent) -> String {
     let mut message = message.clone();
     match &mut message {

@@ -61,14 +61,14 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
-/// The machines after those of the nodes.
+/// The numbers of the machines that are not nodes.
 #[derive(Clone, Copy, Default)]
 struct Machines {
     router: usize,
     application: usize,
-    /// Sends the operator's requests about the layout.
+    /// The machine that sends the operator's requests about the layout.
     admin: usize,
-    /// Has the replay's own connections.
+    /// The machine that has the replay's own connections.
     operator: usize,
 }
 
@@ -106,7 +106,7 @@ pub struct Setup {
 #[derive(Debug)]
 pub enum Verdict {
     Passed,
-    /// The trace says nothing about the servers.
+    /// The servers cannot follow the trace, so it says nothing about them.
     NotFollowed(SkipReason),
     Diverged(Divergence),
 }
@@ -120,14 +120,16 @@ pub struct Divergence {
     /// The step or the phase of the ending that has failed, in words.
     during: String,
     difference: String,
-    /// The faults, the servers' mechanisms and the clients' operations after the trace, one a line.
+    /// The faults, the servers' mechanisms and the clients' operations after the trace, one per line.
     pub timeline: String,
-    /// The nodes' event logs, and the partition under test. An excerpt cannot follow a disk that has gone back.
+    /// The nodes' event logs, and the partition under test. `None` if the nodes did not record, or if a disk
+    /// has rolled back, which an excerpt cannot follow.
     record: Option<(DataDir, Partition)>,
 }
 
 impl Divergence {
-    /// What is wrong. The name of a broken guarantee shares the first line with the reason.
+    /// Describes what is wrong. The name of a broken guarantee is on the first line, together with the
+    /// reason.
     pub fn cause(&self) -> String {
         match self
             .difference
@@ -139,7 +141,8 @@ impl Divergence {
         }
     }
 
-    /// The step or the phase. It has no number if no step has begun, as in an outage that follows no trace.
+    /// Names the step or the phase that has failed. There is no step number if no step has begun, as in an
+    /// outage that follows no trace.
     pub fn place(&self) -> String {
         match self.step {
             0 => self.during.clone(),

@@ -1,4 +1,4 @@
-//! The operator's steps of the trace, by the requests and commands that a real operator uses.
+//! Takes the operator's steps of the trace, with the requests and commands that a real operator uses.
 
 use super::{Servers, SkipReason, partition};
 use crate::cluster::process::address;
@@ -64,7 +64,7 @@ impl Servers<'_> {
         let server = address(&self.cluster.hosts[usize::from(node.0)].machine);
         let ask = async move {
             let client = Client::with_router(server.into(), ClientOptions::default());
-            // Where the node refuses, the model's replica must do nothing.
+            // Ignore a refusal. If the node refuses, the model's replica must do nothing either.
             let _ = client.change_layout(change).await;
             Ok(())
         };

@@ -24,13 +24,13 @@ pub(super) struct Committed {
 struct Expected {
     /// The index of the newest entry that the session has written or read.
     seen: usize,
-    /// How many of its acknowledged writes are lost.
+    /// How many of the session's acknowledged writes are lost.
     losses: usize,
-    /// How many of its puts and gets have reported a loss.
+    /// How many of the session's puts and gets have reported a loss.
     reports: usize,
-    /// Whether its last operation was such a write.
+    /// Whether the session's last operation was an acknowledged write that is lost.
     has_just_lost: bool,
-    /// Whether its next read must report a loss.
+    /// Whether the session's next read must report a loss.
     has_unreported_loss: bool,
 }
 
@@ -102,7 +102,7 @@ impl Committed {
         Ok(())
     }
 
-    /// Returns the index of the operation's entry, if the answer says that a quorum has it.
+    /// Checks one operation. Returns the index of its entry, if the answer says that a quorum has it.
     fn check_one(
         &self,
         finished: &Finished,

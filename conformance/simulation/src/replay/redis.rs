@@ -29,7 +29,8 @@ impl RedisSession {
         }
     }
 
-    /// Sends the commands of all operations with one write. The puts of a pipeline have one level, and its gets one mode.
+    /// Sends the commands of all operations in one write. All puts of a pipeline must have the same level,
+    /// and all gets the same mode.
     pub async fn execute(&mut self, pipeline: &[Operation]) -> anyhow::Result<Vec<Answer>> {
         let mut commands = Vec::new();
         for operation in pipeline {

@@ -32,8 +32,9 @@ use tokio::task::JoinSet;
 /// How many times [`STEP`] a client may take to send a request, for example to fall back from a silent replica.
 const STEPS_TO_SEND_MAX: u32 = 400;
 
-/// The gate answers registrations itself, because an entry for them would shift all indexes of the trace. The id is that of
-/// a barrier, so after the trace the nodes do not know the client, and it registers again.
+/// The gate's reply to a registration. The gate answers these itself, because an entry for one would shift
+/// all indexes of the trace. The id is that of a barrier, so after the trace the nodes do not know the
+/// client, and it registers again.
 pub(super) const REGISTERED: Reply = Reply::Written {
     at: EntryId {
         epoch: Epoch(1),
@@ -51,7 +52,7 @@ pub(super) struct Requests {
     actor: Option<usize>,
     /// The sessions for other requests, in the order of preference.
     others: Vec<usize>,
-    /// The epoch in which each of those has sent its first request.
+    /// The epoch in which each of the `others` has sent its first request.
     first_epochs: BTreeMap<usize, Epoch>,
     /// The actor's requests that have not reached their node.
     prepared: BTreeMap<RequestId, Call>,
@@ -91,7 +92,8 @@ impl Requests {
 }
 
 impl Servers<'_> {
-    /// A client actor has sent something to `node`, which has led to `state`. The actor's session must send the same request.
+    /// Has the actor's session send the request that the model's client has just sent to `node`. `state` is
+    /// the model's state after that step.
     pub(super) fn prepare_request(&mut self, node: NodeId, state: &State) -> anyhow::Result<()> {
         let awaited = state.client().and_then(|client| client.awaited);
         let request = state
@@ -197,7 +199,7 @@ impl Servers<'_> {
         compare(&format!("{node} sends other replies"), model, real)
     }
 
-    /// Releases a reply to the actor. It equals the one that the server has sent.
+    /// Releases the model's reply to the actor. It equals the reply that the server has sent.
     pub(super) fn deliver_reply(&mut self, id: RequestId, reply: &Reply) -> anyhow::Result<()> {
         let Some((request, call)) = self
             .requests

@@ -19,7 +19,8 @@ impl RustSession {
         }
     }
 
-    /// After `LOST` the session goes on without the lost writes, as a Redis connection does.
+    /// Executes the operations one by one. After `LOST` the session goes on without the lost writes, as a
+    /// Redis connection does.
     pub async fn execute(&mut self, pipeline: &[Operation]) -> Vec<Answer> {
         let mut answers = Vec::new();
         for operation in pipeline {
@@ -75,7 +76,7 @@ impl RustSession {
         Ok(Answer::Done)
     }
 
-    /// Scans up to the partition of `key`, which is no prefix of another key.
+    /// Reads `key` by scanning up to its partition. The key must not be a prefix of another key.
     async fn scan_for(&mut self, key: Bytes) -> Result<Option<Bytes>, Error> {
         let mut cursor = None;
         loop {

@@ -22,13 +22,15 @@ const KINDS: [&str; 4] = [
     "a Redis connection",
 ];
 
-/// A session connects when it is first used, and most endings use few.
+/// How many sessions exist. A session connects only when it is first used, and most endings use few.
 pub(super) const SESSIONS: usize = 48;
 
-/// How many of them send requests of the trace. The Redis port would merge the writes of two connections into one entry.
+/// How many sessions send requests of the trace. That includes only one Redis connection, because the Redis
+/// port would merge the writes of two into one entry.
 pub(super) const IN_TRACE: usize = 3;
 
-/// `form` chooses among the commands that do the same, such as `SET` and `MSET`. Form 0 sends the model's request.
+/// An operation of a session. `form` chooses among equivalent commands, such as `SET` and `MSET`. Form 0
+/// sends the model's request.
 #[derive(Clone, Debug)]
 pub(super) enum Operation {
     Put {
@@ -147,7 +149,7 @@ impl Sessions {
     }
 }
 
-/// The operations of one session, one a line.
+/// Lists the operations of one session, one per line.
 pub(super) fn describe(history: &[Finished], session: usize) -> String {
     let own = history.iter().filter(|it| it.session == session);
     let lines: String = own.map(|it| format!("\n  {it}")).collect();

@@ -113,7 +113,7 @@ pub fn skip_reason_of_step(earlier: &[Action], state: &State, action: &Action) -
             let registered = u32::from(state.history.idempotent_writes.registrations);
             (registered >= limits.clients_max).then_some(SkipReason::ClientTable)
         }
-        // A server does not begin a transfer again that is under way.
+        // A server does not restart a transfer that is under way.
         Action::Transfer { to, .. } => {
             (replica.node().transfer_target() == Some(*to)).then_some(SkipReason::OwnDecision)
         }
@@ -149,7 +149,7 @@ pub(super) fn has_no_replica_yet(state: &State, action: &Action) -> bool {
     !MEMBERS.contains(&node) && is_untouched && !committed.any(|group| group.members.contains(node))
 }
 
-/// Whether the newest members that any replica has committed are without `node`.
+/// Whether the newest group that any replica has committed excludes `node`.
 pub(super) fn has_left(state: &State, node: NodeId) -> bool {
     let committed = state.all().filter_map(|replica| replica.node().committed_group());
     committed

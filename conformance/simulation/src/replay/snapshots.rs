@@ -6,11 +6,13 @@ use katakv_core::{Index, Input, NodeId};
 use katakv_wire::wire::greeting::FIRST;
 use katakv_wire::wire::{Items, NodeFrame, SnapshotFrame, SnapshotPart};
 
-/// The `checkpoint_bytes` of a node that compacts in the trace. It keeps no entries for its followers, as in the model. Its next
-/// checkpoint is always due, and waits for the flush that the replay holds back.
+/// The `checkpoint_bytes` of a node that compacts in the trace. Such a node keeps no entries for its
+/// followers, as in the model. Its next checkpoint is always due, and waits for the flush that the replay
+/// holds back.
 pub(super) const CHECKPOINT_BYTES: u64 = 1;
 
-/// In such a segment, the padding of one sync outweighs a checkpoint. Otherwise that checkpoint would delay the next.
+/// The segment size of a node that compacts. With it, the padding of one sync outweighs a checkpoint, which
+/// would otherwise delay the next checkpoint.
 pub(super) const SEGMENT_BYTES: u64 = 256 << 10;
 
 /// What a leader has sent of one snapshot.
@@ -22,12 +24,13 @@ pub(super) struct Transfer {
 }
 
 impl Servers<'_> {
-    /// Lets the store of `node` flush until the node has compacted its log, which begins after `from`, up to `applied`.
+    /// Lets the store of `node` flush until the node has compacted its log up to `applied`. The log now
+    /// begins after `from`.
     pub(super) fn compact(&mut self, node: NodeId, from: Index, applied: Index) -> anyhow::Result<()> {
         let machine = usize::from(node.0);
         // The first flush may end a checkpoint that has begun before the entries were applied.
         for _ in 0..2 {
-            // Each question wakes the workers: to begin a checkpoint, and then to finish it.
+            // Each status request wakes the workers: first to begin a checkpoint, and then to finish it.
             self.replicas_of(node)?;
             self.disks[machine].release_flush();
             self.settle(&[machine])?;
@@ -52,8 +55,8 @@ impl Servers<'_> {
         }
     }
 
-    /// Gives the receiver a copy of a transfer that has just begun, in which a page is missing. Its replica must get nothing.
-    /// The staged page stays there during the next steps.
+    /// Gives the receiver a copy of a transfer that has just begun, but with a page missing. The receiver's
+    /// replica must get no snapshot from it. The staged page stays there during the next steps.
     pub(super) fn break_transfer(&mut self, from: NodeId, to: NodeId, id: u64) -> anyhow::Result<()> {
         let mut parts = self.gate.traffic().transfers[&id].parts.clone();
         parts.truncate(2);
@@ -86,7 +89,7 @@ impl Servers<'_> {
         Ok(())
     }
 
-    /// Returns whether the replica of `to` has got a snapshot.
+    /// Sends the `parts` of a transfer, and returns whether the replica of `to` has got a snapshot.
     fn send_parts(
         &mut self,
         from: NodeId,

@@ -141,7 +141,7 @@ impl Servers<'_> {
     /// the last entry of each log that conflicts with its own.
     fn compare_state(&mut self, node: NodeId, state: &State) -> anyhow::Result<()> {
         let mut replica = state.replica(node).node().clone();
-        // Such a node sends clients away. The validator still checks each of its steps.
+        // A node that has left sends clients away. The validator still checks each of its steps.
         if has_left(state, node) {
             return Ok(());
         }

@@ -7,7 +7,8 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 
-/// The first values are padded, to make checkpoints due. A checkpoint with all of them must fit into one simulated segment.
+/// The size to which the first values are padded, to make checkpoints due. A checkpoint with all of them must
+/// fit into one simulated segment.
 const VALUE_BYTES: usize = 100;
 const PADDED_MAX: u32 = 80;
 
@@ -21,7 +22,7 @@ pub(super) struct Workload {
 }
 
 impl Workload {
-    /// A light workload has one session of each kind, and one partition.
+    /// Creates a workload. A light one has one session of each kind, and one partition.
     pub fn new(seed: u32, is_light: bool) -> Workload {
         Workload {
             rng: StdRng::seed_from_u64(seed.into()),
@@ -35,7 +36,7 @@ impl Workload {
         }
     }
 
-    /// Each session sends so many random pipelines.
+    /// Has each session send this many random `pipelines`.
     pub fn begin_random(&mut self, sessions: &Sessions, pipelines: usize) {
         for session in (0..self.sessions).cycle().take(self.sessions * pipelines) {
             let level = if self.rng.random() {
@@ -101,7 +102,7 @@ impl Workload {
         }
     }
 
-    /// Before some pipelines, the session travels as text or is merged.
+    /// Queues a pipeline. Sometimes the session is first resumed from the text of its token, or merged.
     fn begin(&mut self, sessions: &Sessions, session: usize, pipeline: Vec<Operation>) {
         match self.rng.random_range(0..5) {
             0 => sessions.begin(session, vec![Operation::Resume]),
@@ -123,7 +124,7 @@ impl Workload {
         }
     }
 
-    /// Gets for one pipeline, which has one mode of reads.
+    /// Draws the gets of one pipeline, which all have the same mode.
     fn gets<const N: usize>(&mut self, keys: [Bytes; N]) -> [Operation; N] {
         let is_linearizable = self.rng.random_ratio(1, 3);
         keys.map(|key| Operation::Get {
@@ -143,7 +144,7 @@ impl Workload {
         format!("{{{tag}}}{session}{}", self.rng.random_range('a'..='b')).into()
     }
 
-    /// The plain form is twice as likely as each other one.
+    /// Draws the form of an operation. The plain form is twice as likely as each other one.
     fn form(&mut self) -> u8 {
         self.rng.random_range(0..5_u8).saturating_sub(1)
     }

@@ -1,4 +1,4 @@
-//! Makes a request of the history a call of the client.
+//! Executes a [`Request`] of the history by calling the real client.
 
 use super::requests::keys;
 use crate::history::{Answer, Read, Request};
@@ -41,7 +41,8 @@ pub async fn call(client: &Client, session: &mut Session, request: Request) -> R
             .await
             .map(|report| Answer::Fate(report.fate)),
         Request::Quarantine { node, partition } => {
-            let (mut entries, mut next) = (Vec::new(), Some(EntryId::ZERO));
+            let mut entries = Vec::new();
+            let mut next = Some(EntryId::ZERO);
             while let Some(from) = next {
                 let page = client.quarantine(node, partition, from).await?;
                 entries.extend(page.entries.into_iter().map(|entry| entry.id));

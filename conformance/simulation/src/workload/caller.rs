@@ -10,20 +10,21 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-/// A caller that is in a hurry waits for an answer up to so long. The others wait for as long as the client does.
+/// The longest wait of a caller that is in a hurry. The other callers wait for as long as the client does.
 const HURRY_MS_MAX: u64 = 50;
 pub(super) const NO_TIMEOUT: Duration = Duration::from_secs(3600);
 
 /// How long after the faults every partition has a leader.
 const RECOVERY: Duration = Duration::from_secs(2);
-/// How often a client asks the leader of each partition then. A question may still find a new one.
+/// How many times a client asks the leader of each partition after that recovery. Any one request may still
+/// find a new leader.
 const QUESTIONS: u32 = 3;
 
 /// Which requests a client prefers.
 #[derive(Clone, Copy, PartialEq)]
 pub enum Mix {
     Even,
-    /// No read settles what a session has in doubt.
+    /// The client only writes, so no read resolves a session's unconfirmed writes.
     OnlyWrites,
     Deletes,
     Scans,
@@ -46,10 +47,11 @@ impl Habits {
     };
 }
 
-/// Runs client `number` until `until`. `connect` makes a new client of the cluster: of its nodes, or of a router.
-/// A linearizable read takes it up to `read_takes`, if it knows the leader.
+/// Runs client `number` until `until`. `connect` creates a new client of the nodes or of a router. If that
+/// client knows the leader, a linearizable read takes at most `read_takes`.
 ///
-/// If this future is dropped, the client has crashed. The history says so.
+/// Dropping this future simulates a crash of the client. The history then shows its open requests as
+/// unanswered.
 pub async fn run_client(
     number: u32,
     connect: impl Fn() -> Client,
@@ -74,12 +76,14 @@ pub async fn run_client(
         cursor: None,
         values: 0,
     };
-    let (a, b) = (caller("a"), caller("b"));
+    let a = caller("a");
+    let b = caller("b");
     tokio::join!(biased; a.run(until), b.run(until));
     ask_leaders(number, &client, read_takes, history).await;
 }
 
-/// When the faults are over, the client can find out who leads, and has to remember that.
+/// Records reads that show whether the client remembers the leaders, which it can find once the faults are
+/// over.
 async fn ask_leaders(number: u32, client: &Client, within: Duration, history: &History) {
     sleep(RECOVERY).await;
     for partition in (0..QUESTIONS).flat_map(|_| partitions()) {
@@ -93,7 +97,7 @@ async fn ask_leaders(number: u32, client: &Client, within: Duration, history: &H
 
 pub struct Caller<'a, C> {
     number: u32,
-    /// No other caller has it: its values begin with it.
+    /// The caller's unique name, with which each of its values begins.
     pub(super) name: String,
     connect: &'a C,
     client: Client,
@@ -101,7 +105,7 @@ pub struct Caller<'a, C> {
     pub(super) habits: Habits,
     history: &'a History,
     session: (u32, Session),
-    /// What this caller has read last.
+    /// The version of each key that this caller has seen last.
     pub(super) versions: BTreeMap<Bytes, Option<EntryId>>,
     pub(super) last_write: Option<(Partition, EntryId)>,
     pub(super) cursor: Option<Cursor>,
@@ -122,7 +126,7 @@ impl<C: Fn() -> Client> Caller<'_, C> {
         self.history.leave_session(self.session.0, &self.session.1);
     }
 
-    /// Leaves its session, and continues one that somebody has left, perhaps its own.
+    /// Leaves the caller's session, and continues one that any caller has left, perhaps the same one.
     fn exchange_session(&mut self) {
         self.history.leave_session(self.session.0, &self.session.1);
         let taken = self
@@ -131,7 +135,8 @@ impl<C: Fn() -> Client> Caller<'_, C> {
         self.session = taken.expect("there is at least its own");
     }
 
-    /// Adds what another session has seen. That is refused if too much is in doubt.
+    /// Merges another session into the caller's. The merge is refused if the two have too many unconfirmed
+    /// writes.
     async fn merge_session(&mut self) {
         let taken = self
             .history
@@ -160,7 +165,7 @@ impl<C: Fn() -> Client> Caller<'_, C> {
             Some(Err(Error::Lost { partition, range })) => self.session.1.forget(partition, &range),
             Some(Err(Error::Conflict { .. })) => self.versions.clear(),
             Some(Err(_)) => {}
-            // As if it had crashed, and another client continued its session.
+            // The caller gave up. Act as if its client had crashed, and another client continued the session.
             None => self.client = (self.connect)(),
         }
     }

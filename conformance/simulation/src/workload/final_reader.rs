@@ -14,9 +14,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// Its number as a client.
+/// The final reader's client number.
 pub const FINAL_READER: u32 = 0;
-/// How often it asks before it takes an answer that says nothing.
+/// How many times the final reader asks before it accepts an error or an unknown fate.
 const ATTEMPTS: u32 = 20;
 const PAUSE: Duration = Duration::from_millis(500);
 
@@ -53,7 +53,8 @@ pub async fn read_final_state(client: &Client, placement: &Placement, history: &
         ask(client, history, (session.0, &mut session.1), get).await;
     }
     for partition in partitions() {
-        let (key, value) = (keys(partition)[0].clone(), "the last value".into());
+        let key = keys(partition)[0].clone();
+        let value = "the last value".into();
         let write = Request::Write {
             transaction: Op::Put { key, value }.into(),
             level: AckLevel::All,

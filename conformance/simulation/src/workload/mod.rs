@@ -6,7 +6,7 @@
 //!
 //! - `caller.rs`: one caller, request by request;
 //! - `requests.rs`: the keys, and which requests there are;
-//! - `call.rs`: makes a request of the history a call of the client;
+//! - `call.rs`: executes a request by calling the real client;
 //! - `redis.rs`: clients of Redis, which have keys of their own;
 //! - `web.rs`: web applications, whose users keep their tokens in cookies; `pool.rs`: their connections;
 //! - `final_reader.rs`: asks for everything that can be known in the end.

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use tokio::io::{AsyncWriteExt, BufReader};
 use tokio::sync::{mpsc, oneshot};
 
-/// Commands that no other request comes between, and where the lines of their replies go.
+/// Commands that are sent with no other request in between, and the channel for the lines of their replies.
 type Exchange = (Vec<Vec<String>>, oneshot::Sender<Vec<String>>);
 
 #[derive(Clone)]

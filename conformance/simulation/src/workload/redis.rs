@@ -1,5 +1,5 @@
-//! Clients of Redis, as applications are: each has a pool of connections, and sends pipelines of commands,
-//! transactions and scripts through any of them. Some give up early, and close the connection.
+//! Redis clients that behave like applications: each has a pool of connections, and sends pipelines of
+//! commands, transactions and scripts through any of them. Some give up early, and close the connection.
 //!
 //! Every key holds a number that only grows. So each answer says where it stands among the changes of its keys.
 
@@ -21,7 +21,7 @@ const GIVES_UP_MS_MAX: u64 = 200;
 /// Longer than the server tries to execute a command.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(12);
 const ROUND_TRIP: Duration = STEP.saturating_mul(2);
-/// Those in which the other clients have no keys.
+/// The partitions of the Redis clients' keys. The other clients have no keys there.
 const PARTITIONS: [Partition; 2] = [Partition(2), Partition(3)];
 
 /// Adds one to the first key, and returns both.
@@ -31,9 +31,10 @@ const SCRIPT: &str = "local n = (redis.call('GET', KEYS[1]) or 0) + 1 redis.call
 struct Client {
     number: u32,
     rng: StdRng,
-    /// The last number that it has `SET`. `None` if it sets none: one client does, until an outcome is unknown.
+    /// The last number that the client has `SET`, or `None` if it sets none. Only one client sets numbers,
+    /// and only until an outcome is unknown.
     set: Option<i64>,
-    /// The keys of a pipeline that it has given up, which it has yet to look at.
+    /// The keys of an abandoned pipeline that the client has yet to read.
     abandoned: Vec<String>,
 }
 
@@ -88,8 +89,10 @@ pub async fn run_redis_client(
     }
 }
 
-/// A closed socket answers data with a reset (RFC 1122, 4.2.2.13). The simulated one resets only if it is closed with unread data.
-/// The client acts on no answer any more, but the history notes those that were on their way before the reset.
+/// Closes the connection of an abandoned pipeline. A real closed socket answers data with a reset (RFC 1122,
+/// 4.2.2.13), but the simulated one resets only if it is closed with unread data. So this waits for data
+/// first. The client acts on no more answers, but the history notes those that were on their way before the
+/// reset.
 async fn close(mut connection: TcpStream, pipeline: usize, history: History) {
     let mut late = [0; 1024];
     if connection.shutdown().await.is_err() {
@@ -116,12 +119,13 @@ pub fn key_in(partition: Partition, name: &str) -> String {
 }
 
 fn on_key(name: &str, key: String, touch: Touch) -> RedisCommand {
-    let (requests, touches) = (vec![vec![name.to_owned(), key.clone()]], vec![(key, touch)]);
+    let requests = vec![vec![name.to_owned(), key.clone()]];
+    let touches = vec![(key, touch)];
     RedisCommand { requests, touches }
 }
 
 impl Client {
-    /// The next pipeline, and when the client gives it up, if it does.
+    /// Draws the next pipeline, and the time after which the client abandons it, if at all.
     fn choose_pipeline(&mut self) -> (Vec<RedisCommand>, Option<Duration>) {
         if let Some(key) = self.abandoned.pop() {
             return (vec![on_key("GET", key, Touch::Reads)], None);
@@ -130,7 +134,7 @@ impl Client {
         let gives_up_after =
             is_hasty.then(|| Duration::from_millis(self.rng.random_range(1..GIVES_UP_MS_MAX)));
         if is_hasty && self.rng.random_bool(0.7) {
-            // New keys, so that they show which commands are executed, and when.
+            // Use new keys, so that they show which commands are executed, and when.
             let name: u32 = self.rng.random();
             let keys = [0, 1, 2].map(|place| key_in(PARTITIONS[place % 2], &format!("{name:x}.{place}")));
             self.abandoned = vec![keys[2].clone(), keys[1].clone()];
@@ -139,7 +143,7 @@ impl Client {
                 gives_up_after,
             );
         }
-        // Some pipelines only read, and some only set: the server executes those in ways of their own.
+        // Some pipelines only read, and some only set, because the server has separate code paths for those.
         let kinds = [0..4, 0..4, 4..5, 0..9, 0..9][self.rng.random_range(0..5)].clone();
         let commands = (0..self.rng.random_range(1..6)).map(|_| {
             let kind = self.rng.random_range(kinds.clone());
@@ -148,7 +152,8 @@ impl Client {
         (commands.collect(), gives_up_after)
     }
 
-    /// Sends the `commands` whose `first` has this place in the history. `None` if the connection is of no use any more.
+    /// Sends the `commands`, and records their answers. `first` is the first command's index in the history.
+    /// Returns `None` if the connection is no longer usable.
     async fn send_pipeline(
         &mut self,
         connection: &mut BufReader<TcpStream>,
@@ -165,7 +170,7 @@ impl Client {
         let answers = async {
             for (number, replies) in (first..).zip(replies) {
                 let mut answer = Ok(Vec::new());
-                // Of a transaction only the last one says anything.
+                // Only the last reply of a transaction has its results.
                 for _ in 0..replies {
                     answer = timeout(ANSWER_TIMEOUT, read_reply(connection)).await.ok()??;
                 }

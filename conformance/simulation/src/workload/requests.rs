@@ -1,8 +1,8 @@
 //! The keys, and which requests there are.
 //!
-//! There are ten keys in two partitions, so clients often change the same ones. Every value that is written is
-//! unique. One key of each partition is a counter: it is only incremented, so its number says how often. Another is a
-//! list: it is only extended, so it has all values, in their order.
+//! There are ten keys in two partitions, so clients often change the same ones. Every value that is written
+//! is unique. One key of each partition is a counter, which is only incremented, so its value shows which
+//! increments were executed. Another is a list, which is only extended, so it has all values in their order.
 
 use super::caller::{Caller, Mix};
 use crate::history::{Read, Request};
@@ -13,15 +13,15 @@ use std::ops::Range;
 use std::sync::LazyLock;
 use std::time::Duration;
 
-/// All keys begin with it.
+/// The prefix of all keys.
 const PREFIX: &str = "k";
-/// The first partitions, so that a scan finds the keys on its first pages.
+/// How many partitions have keys. They are the first ones, so that a scan finds the keys on its first pages.
 const PARTITIONS: u8 = 2;
 const COUNTER: &str = "kn";
 const LIST: &str = "kl";
-/// Short enough to expire during a run, long enough to be read before.
+/// The TTLs are short enough to expire during a run, and long enough for a key to be read before that.
 const TTL_MS: [u64; 3] = [20, 300, 2_000];
-/// Some of these are larger than a simulated append.
+/// The sizes of large values. Some are larger than a simulated append.
 const LARGE_BYTES: Range<usize> = 500..5_000;
 
 /// The keys of each partition, the counter and the list last.
@@ -45,11 +45,11 @@ pub fn partitions() -> impl Iterator<Item = Partition> {
     (0..PARTITIONS).map(Partition)
 }
 
-/// What ends each value in a list.
+/// The terminator of each value in a list.
 pub const LIST_END: &[u8] = b";";
 
 impl<C: Fn() -> Client> Caller<'_, C> {
-    /// The next request: in an even mix, half of them write.
+    /// Draws the next request. In an even mix, half of the requests write.
     pub(super) fn choose(&mut self) -> Request {
         let partition = Partition(self.rng.random_range(0..PARTITIONS));
         match (self.rng.random_range(0..20_i32), self.last_write) {
@@ -102,7 +102,8 @@ impl<C: Fn() -> Client> Caller<'_, C> {
         }
     }
 
-    /// One to three changes, sometimes on condition that a key is as this caller has seen it last.
+    /// Draws a transaction of one to three changes. Sometimes it has the condition that a key is as this
+    /// caller has seen it last.
     fn transaction(&mut self, partition: Partition) -> Transaction {
         let changes = *[1, 1, 1, 2, 3].choose(&mut self.rng).unwrap_or(&1);
         let mut ops: Vec<Op> = Vec::new();
@@ -160,7 +161,7 @@ impl<C: Fn() -> Client> Caller<'_, C> {
         }
     }
 
-    /// Written by nobody else.
+    /// Returns a new value that no other write has.
     fn value(&mut self) -> Bytes {
         self.values += 1;
         format!("{}.{}", self.name, self.values).into()

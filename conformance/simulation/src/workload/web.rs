@@ -45,7 +45,8 @@ pub async fn run_web_application(
     history: &History,
     until: Instant,
 ) {
-    // A connection's session would tell one user of another's loss. So that application loses no writes.
+    // A connection's session would tell one user of another's loss. So the application without request tokens
+    // writes at level `quorum`, and loses no writes.
     let has_request_tokens = number == *WEB_CLIENTS.start();
     let level = if has_request_tokens { "leader" } else { "quorum" };
     let pool = ["session", "session", "leader"].map(|reads| {
