@@ -1,4 +1,5 @@
-//! Our own replica as a node of the suite: `step` and `recover`, which the server runs, behind the lines.
+//! KataKV's own replica as a node under test. It offers the server's `step` and `recover` through the suite's
+//! protocol of JSON lines.
 
 use crate::lines::{self, Answer, Event, Output, json};
 use anyhow::{Context, ensure};
@@ -37,7 +38,7 @@ pub fn serve(mut input: impl BufRead, mut output: impl Write) -> anyhow::Result<
 #[derive(Default)]
 struct Adapter(Option<Node<MemLog, MemStore>>);
 
-/// `test --promises` wants to know who leads.
+/// An answer, plus the epoch in which the replica leads. `test --promises` needs to know who leads.
 #[derive(serde::Serialize)]
 struct WithLeader {
     #[serde(flatten)]
@@ -80,7 +81,7 @@ impl Adapter {
             } => {
                 let records: Vec<Record> = serde_json::from_value(records.into())?;
                 ensure!(
-                    records.iter().all(is_of_suite),
+                    records.iter().all(is_suite_record),
                     "this node has not written these records"
                 );
                 let (log, store) = Default::default();
@@ -94,7 +95,8 @@ impl Adapter {
                 return Ok(effects);
             }
             Event::Message { from, message } => {
-                let (from, message) = (NodeId(from), message.into());
+                let from = NodeId(from);
+                let message = message.into();
                 self.node()?.validate(from, &message)?;
                 Input::Receive { from, message }
             }
@@ -118,8 +120,9 @@ impl Adapter {
     }
 }
 
-/// Other records would lead to messages that have no line.
-fn is_of_suite(record: &Record) -> bool {
+/// Whether a replica can have written `record` in a run of the suite. Other records would lead to messages
+/// that the JSON protocol cannot express.
+fn is_suite_record(record: &Record) -> bool {
     let mut entries = record.tail.iter().flat_map(|tail| tail.entries.iter());
     record.base.is_none()
         && record.hard.is_none_or(|hard| hard.membership.is_voter())

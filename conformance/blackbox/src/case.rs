@@ -1,7 +1,7 @@
-//! A path of the model as one replica sees it: its inputs, and what must come of each.
+//! A test case: a path of the model as one replica sees it, with that replica's inputs and expected outputs.
 //!
-//! A node may write any number of records, so a case does not count them. A record of the model stands for all that
-//! the node hands over from that step on, until the model writes its next one.
+//! A node may write any number of records, so a case does not count them. One record of the model stands for
+//! all records that the node writes from that step on, until the model writes its next one.
 
 use crate::expected::{Expected, replies_to_get};
 use crate::keys::Keys;
@@ -12,7 +12,7 @@ use katakv_model_actors::{Action, Cluster, MemNode, State, Transition};
 use serde::Serialize;
 use std::collections::{BTreeSet, VecDeque};
 
-/// The ids of the model's own requests are below this one.
+/// The ids of the model's own requests are below this value. The requests that a case adds get higher ids.
 const FIRST_QUESTION: u64 = 100;
 
 /// A test vector: one line of a file of `--export`. It begins with an empty disk.
@@ -41,19 +41,19 @@ pub struct Step {
     pub context: Context,
 }
 
-/// What explains a failure in a step.
+/// The information that a report needs to explain a failure in a step.
 #[derive(Clone, Default)]
 pub struct Context {
-    /// How many steps of the path are taken with it.
+    /// How many steps of the path have been taken, up to and including this step.
     pub taken: usize,
-    /// If it is no step of the path: its requests, which change nothing.
+    /// The requests of a step that the case adds to the path. They do not change the replica's state.
     pub questions: Vec<Request>,
     pub occasion: Occasion,
-    /// The messages that wait for the disk after it.
+    /// The messages that still wait for a sync after this step.
     pub held: Vec<Output>,
 }
 
-/// What an input is, where that says more about the rule than the outputs do.
+/// The kind of an input, in cases where it identifies the broken rule better than the outputs do.
 #[derive(Clone, Copy, Default)]
 pub enum Occasion {
     EarlierEpoch,
@@ -61,9 +61,9 @@ pub enum Occasion {
     Vote,
     /// A vote for a replica that has timed out since it campaigned, and asks for pre-votes.
     LateVote,
-    /// A pre-vote of the leader that the replica trusts.
+    /// A pre-vote request from the leader that the replica trusts.
     LeaderAsks,
-    /// The second follower has entries on its disk that the leader has not synced.
+    /// An `Appended` which shows that both followers have synced entries that the leader has not synced.
     Overtaken,
     /// An append that contradicts the replica's log.
     Conflict,
@@ -95,13 +95,13 @@ impl Occasion {
     }
 }
 
-/// Whether both followers are ahead of the disk of `node`, once `from` has `matched`.
+/// Whether both followers have synced more than their leader `node`, once `from` has reported `matched`.
 fn is_overtaken(node: &MemNode, from: NodeId, matched: Index) -> bool {
     let mut others = node.followers().filter(|(peer, _)| *peer != from);
     matched > node.durable() && others.any(|(_, progress)| progress.matched > node.durable())
 }
 
-/// A scope of a stage.
+/// One of a stage's scopes, with all that is needed to turn its paths into cases.
 pub struct World {
     pub stage: Stage,
     pub cluster: Cluster,
@@ -134,7 +134,8 @@ impl World {
         (transition.input.as_ref()).is_some_and(|input| Stage::needed_for(node, input) > self.stage)
     }
 
-    /// What the sessions that read in this state have seen: nothing, a write, or what a replica has answered.
+    /// The session tokens with which clients read in `state`: the empty token, each acknowledged write, and
+    /// each replica's last applied entry.
     pub fn tokens(&self, state: &State) -> BTreeSet<EntryId> {
         if self.stage != Stage::ReadYourWrites {
             return BTreeSet::new();
@@ -144,9 +145,10 @@ impl World {
         written.chain(read).chain([EntryId::ZERO]).collect()
     }
 
-    /// What `node` sees of `path`, as far as it is within the stage.
+    /// Builds the case for `node` from `path`. The case ends before the first step that needs a later stage.
     pub fn case(&self, node: NodeId, path: &[Action]) -> Case {
-        let (mut state, mut view) = (self.empty.clone(), View::default());
+        let mut state = self.empty.clone();
+        let mut view = View::default();
         view.step(
             None,
             [state.replica(node).node(); 2],
@@ -177,7 +179,8 @@ impl World {
             }
             state = transition.state;
         }
-        let (compared, mut steps) = (self.stage.compared(), view.steps);
+        let compared = self.stage.compared();
+        let mut steps = view.steps;
         for step in &mut steps {
             self.keys.rename_in_event(&mut step.input);
             let Some(expected) = &mut step.expected else {
@@ -202,22 +205,23 @@ impl World {
     }
 }
 
-/// A case so far.
+/// A case under construction.
 #[derive(Default)]
 struct View {
     steps: Vec<Step>,
     taken: usize,
     questions: u64,
     unsynced: VecDeque<Unsynced>,
-    /// The highest commit index that the node may have found in its records.
+    /// The highest commit index that the node may have recovered from its records after a crash.
     remembered: Index,
 }
 
-/// A record of the model on its way to the disk.
+/// A record of the model that is not synced yet.
 struct Unsynced {
     /// The position of the step that wrote it.
     step: usize,
-    /// What may leave when it is synced. The model drops repeated and outdated messages, and a node need not.
+    /// The messages that the node may send once the record is synced. The model drops repeated and outdated
+    /// messages, but a node need not.
     held: Vec<Output>,
 }
 
@@ -229,7 +233,7 @@ impl View {
         self.remembered = self.remembered.max(kept.unwrap_or_default());
     }
 
-    /// Without an input, the replica starts.
+    /// Adds a step to the case. An `input` of `None` means that the replica starts.
     fn step(
         &mut self,
         input: Option<&Input>,
@@ -246,7 +250,7 @@ impl View {
             expected.optional.extend(synced.held);
         }
         let durable = self.durable();
-        // That adds the record of this step, or drops those that a crash has lost.
+        // Resizing adds the record of this step, or drops the records that a crash has lost.
         self.unsynced
             .resize_with(after.records_in_flight() as usize, || Unsynced {
                 step: position,
@@ -281,9 +285,11 @@ impl View {
             .map_or(self.steps.len(), |oldest| oldest.step)
     }
 
-    /// Requests that change nothing are no steps of the model. They show whom a node follows, and what it has applied.
+    /// Adds a step with requests that change no state, and so are not steps of the model. Their replies show
+    /// which leader the node follows, and what it has applied.
     fn ask(&mut self, node: &MemNode, key: &str, keys: Keys, tokens: BTreeSet<EntryId>) {
-        let (mut requests, mut expected) = (Vec::new(), Expected::default());
+        let mut requests = Vec::new();
+        let mut expected = Expected::default();
         let mut next_id = || {
             self.questions += 1;
             FIRST_QUESTION + self.questions
@@ -304,7 +310,7 @@ impl View {
                 },
             })]);
         }
-        // Each session reads one key, and the new one reads all the others, too.
+        // Each session reads one key. The session with the empty token also reads all other keys.
         let written = keys.all(key);
         let others = written[1..].iter().copied().chain(["absent"]);
         let of_new_session = Vec::from_iter(others.filter_map(|key| Some((key, *tokens.first()?))));
@@ -343,10 +349,11 @@ impl View {
     }
 }
 
-/// `steps` from the initial state on, without those that are impossible.
+/// Takes `steps` from the initial state, and returns those that were possible.
 pub fn possible_steps(cluster: &Cluster, steps: &[Action]) -> Vec<Action> {
     let mut state = cluster.initial();
-    let (mut possible, mut enabled) = (Vec::new(), Vec::new());
+    let mut possible = Vec::new();
+    let mut enabled = Vec::new();
     for action in steps {
         enabled.clear();
         cluster.enabled(&state, &mut enabled);

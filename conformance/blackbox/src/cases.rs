@@ -1,5 +1,6 @@
-//! All cases of a stage: the paths that cover every edge of its small scopes, and random walks through larger ones, each
-//! as seen by each replica. Most paths differ only in what the others do, so there are far fewer cases than edges.
+//! All cases of a stage. They come from paths that cover every edge of the stage's small scopes, and from
+//! random walks through larger ones. Each path is viewed from each replica. Most paths differ only in what
+//! the other replicas do, so there are far fewer cases than edges.
 
 use crate::case::{Case, World};
 use crate::failure::Failure;
@@ -26,7 +27,7 @@ const LONG_WALK_STEPS_MAX: usize = 400;
 /// The cases of a stage, short ones first. They are the same in each run.
 #[derive(Clone)]
 pub struct Cases {
-    /// Whose they are.
+    /// The stage that the cases test.
     pub stage: Stage,
     /// The edges of the state graphs that all shards together cover.
     pub edges: usize,
@@ -35,7 +36,7 @@ pub struct Cases {
     sources: Vec<Source>,
 }
 
-/// What a case is made from.
+/// The path and the replica from which a case is built.
 #[derive(Clone)]
 struct Source {
     world: Arc<World>,
@@ -43,14 +44,15 @@ struct Source {
     path: Vec<Action>,
 }
 
-/// Other projects pass these cases, so their replicas start as in the model of 0.4.0: a vote does not name the candidate's log.
+/// Configures `cluster` like the model of release 0.4.0, in which a vote does not name the candidate's log.
+/// Other projects already pass these cases, so the cases must not change.
 fn as_released(cluster: Cluster) -> Cluster {
     let [_today, of_0_4_0, ..] = Cluster::RELEASES;
     of_0_4_0(cluster).with_drained_start()
 }
 
 impl Cases {
-    /// Searches the scopes of the stage.
+    /// Generates the cases of `stage` by searching its scopes.
     pub fn of(stage: Stage) -> Cases {
         let mut cases = Cases {
             stage,
@@ -85,7 +87,8 @@ impl Cases {
             cases.sources.extend(distinct(&world, &paths));
         }
         if let Some(trace) = stage.trace() {
-            // The trace of `failover` is newer than the first test vectors, as the long walks are.
+            // The trace of `failover` uses several keys. Like the long walks, it was added after the first
+            // test vectors.
             let keys = if stage == Stage::Failover {
                 Keys::Several
             } else {
@@ -94,8 +97,8 @@ impl Cases {
             let world = World::new(stage, as_released(trace.cluster().expect("it has a scope")), keys);
             cases.sources.extend(distinct(&Arc::new(world), &[trace.steps]));
         }
-        // The cases with several keys come last. So each older case keeps its line among the test vectors,
-        // and its share.
+        // Sort the cases with several keys last, so that each older case keeps its line among the test
+        // vectors, and its shard.
         cases
             .sources
             .sort_by_key(|source| (source.world.keys == Keys::Several, source.path.len()));
@@ -107,20 +110,20 @@ impl Cases {
         (0..count).map(|number| walk(world, number, steps_max)).collect()
     }
 
-    /// Only the cases that have these keys.
+    /// Keeps only the cases that use `keys`.
     #[cfg(test)]
     pub(crate) fn with(mut self, keys: Keys) -> Cases {
         self.sources.retain(|source| source.world.keys == keys);
         self
     }
 
-    /// Keeps one share of them. An empty one is an error.
+    /// Keeps only the cases of `shard`. Fails if the shard is empty.
     pub fn shard(mut self, shard: Shard) -> anyhow::Result<Cases> {
         self.sources = shard.of(self.sources)?;
         Ok(self)
     }
 
-    /// How many there are.
+    /// The number of cases.
     pub fn count(&self) -> usize {
         self.sources.len()
     }
@@ -131,8 +134,8 @@ impl Cases {
             .map(|source| source.world.case(source.node, &source.path))
     }
 
-    /// Takes one process of `program` through the cases, up to the first failure. `passed` is called after each case before
-    /// that. It is an error if the program cannot be started.
+    /// Runs the cases on one process of `program`, and returns the first failure. Calls `passed` after each
+    /// case that passes. Returns an error if the program cannot be started.
     pub fn test(&self, program: &Program, mut passed: impl FnMut()) -> anyhow::Result<Option<Failure>> {
         let mut process = program.start()?;
         for (case, Source { world, node, path }) in self.iter().zip(&self.sources) {
@@ -146,7 +149,7 @@ impl Cases {
         Ok(None)
     }
 
-    /// Writes them into `dir` as test vectors, one a line. Returns the file.
+    /// Writes the cases into `dir` as test vectors, one per line. Returns the file's path.
     pub fn export(&self, dir: &Path) -> anyhow::Result<PathBuf> {
         let file = dir.join(self.stage.name()).with_extension("jsonl");
         let write = || {
@@ -172,16 +175,19 @@ fn walk(world: &World, number: u64, steps_max: usize) -> Vec<Action> {
     steps.take(steps_max).collect()
 }
 
-/// Each sequence of inputs that a replica gets on one of the paths, unless it is the beginning of another one.
+/// Returns one source for each distinct sequence of inputs that a replica gets on `paths`. Omits a sequence
+/// that is a prefix of another one.
 fn distinct(world: &Arc<World>, paths: &[Vec<Action>]) -> Vec<Source> {
-    let (mut covered, mut ends) = (Digests::default(), Vec::new());
+    let mut covered = Digests::default();
+    let mut ends = Vec::new();
     for path in paths {
         let mut state = world.initial.clone();
         // For each replica: a digest of its inputs so far, and the path up to the last one.
         let mut views = MEMBERS.map(|node| (digest(&node), node, &path[..0]));
         let mut has_left = [false; REPLICAS];
         for (position, action) in path.iter().enumerate() {
-            let (node, transition) = (action.node(), world.perform(&state, action));
+            let node = action.node();
+            let transition = world.perform(&state, action);
             let replica = usize::from(node.0);
             has_left[replica] |= world.is_beyond(state.replica(node).node(), &transition);
             state = transition.state;

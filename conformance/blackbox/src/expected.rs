@@ -1,4 +1,5 @@
-//! What a node must and may put out in one step: the model's outputs, widened by all that is left to the implementer.
+//! The outputs that a node must or may produce in one step: the model's outputs, plus every variation that is
+//! left to the implementer.
 
 use crate::keys::Keys;
 use crate::lines::{Entry, Envelope, Event, Message, Output, Reply, Timer};
@@ -23,7 +24,8 @@ pub struct Difference {
 }
 
 impl Expected {
-    /// For a step of the model. A node may have `remembered` a commit index that the model has lost in a crash.
+    /// The expected outputs for one step of the model. A node may have `remembered` a commit index that the
+    /// model has lost in a crash.
     pub fn of(
         event: &Event,
         [before, after]: [&MemNode; 2],
@@ -31,7 +33,7 @@ impl Expected {
         remembered: Index,
     ) -> Expected {
         let outputs = Vec::from_iter(effects.iter().filter_map(Output::of));
-        // It may send before or after it commits.
+        // A leader may send an append before or after it raises its commit index.
         let commits = before.commit().0..=after.commit().max(remembered).0;
         let with_each_commit = |output: &Output| {
             let others = commits.clone().filter_map(|commit| with_commit(output, commit));
@@ -65,9 +67,11 @@ impl Expected {
         expected
     }
 
-    /// The order does not matter. A message may come twice, as the network could have repeated it. A reply may not.
+    /// Compares the outputs that `came` with the expected ones, in any order. Returns `None` if they match. A
+    /// message may come twice, because the network could have duplicated it, but a reply may not.
     pub fn compare(&self, came: &[Output]) -> Option<Difference> {
-        let (mut left, mut missing) = (came.to_vec(), Vec::new());
+        let mut left = came.to_vec();
+        let mut missing = Vec::new();
         for choices in &self.required {
             match left.iter().position(|output| choices.contains(output)) {
                 Some(position) => drop(left.remove(position)),
@@ -86,7 +90,7 @@ impl Expected {
     }
 }
 
-/// An append with another commit index.
+/// A copy of `output` with the commit index `other`, or `None` if `output` is not an append.
 fn with_commit(output: &Output, other: u64) -> Option<Output> {
     let mut output = output.clone();
     let Output::Message(Envelope {
@@ -100,7 +104,8 @@ fn with_commit(output: &Output, other: u64) -> Option<Output> {
     Some(output)
 }
 
-/// Whether both acknowledge, and `one` says more. The acknowledgements of one step go to one leader.
+/// Whether both outputs are `Appended`, and `one` has the higher `matched`. All acknowledgements of one step
+/// go to the same leader.
 fn supersedes(one: &Output, other: &Output) -> bool {
     let matched = |output: &Output| match output {
         Output::Message(Envelope {
@@ -129,7 +134,8 @@ fn pushes(node: &MemNode) -> Vec<Output> {
     pushes
 }
 
-/// The right replies to a session read: the model's, and those of a node that has `remembered` more.
+/// The correct replies to a session read: the model's, and those of a node that has `remembered` a higher
+/// commit index across a crash.
 pub fn replies_to_get(
     node: &MemNode,
     id: u64,

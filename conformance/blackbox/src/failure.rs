@@ -1,4 +1,4 @@
-//! A failure: shrunk, told and drawn.
+//! Shrinks a failed case, describes it and draws it.
 
 use crate::case::{World, possible_steps};
 use crate::keys::{Keys, SPREAD};
@@ -22,24 +22,24 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use std::{fmt, fs};
 
-/// A program that starts slowly gets a longer counterexample.
+/// The time limit for shrinking. A program that starts slowly therefore gets a longer counterexample.
 const SHRINK_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How many outputs of one side are shown, and how many inputs.
+/// How many missing or unexpected outputs a report shows, and how many inputs.
 const OUTPUTS_MAX: usize = 10;
 const EXCHANGES_MAX: usize = 6;
 
 const NEED_NOT_BE_UNSAFE: &str = "A node that differs from the model need not be unsafe. \
     If yours is meant to differ, `katakv-conformance test --promises` checks only its guarantees.";
 
-/// A path of the model at whose end a node has done something else.
+/// A path of the model at whose end the node under test behaves differently from the model.
 pub struct Failure {
     stage: Stage,
     keys: Keys,
     node: NodeId,
     trace: Trace,
     stop: Box<Stop>,
-    /// A new process has passed the same case.
+    /// Whether a new process has passed the same case.
     is_flaky: bool,
 }
 
@@ -51,10 +51,13 @@ impl Failure {
         path: &[Action],
         mut stop: Box<Stop>,
     ) -> Failure {
-        let (mut steps, mut is_flaky) = (path[..stop.context.taken].to_vec(), false);
-        // Each attempt would take a whole timeout.
+        let mut steps = path[..stop.context.taken].to_vec();
+        let mut is_flaky = false;
+        // Do not shrink a hang, because each attempt would take a whole timeout.
         if !matches!(stop.cause, Cause::Broken(Broken::Hangs(_))) {
-            let (started, mut progress, mut idle) = (Instant::now(), Progress::new(), None);
+            let started = Instant::now();
+            let mut progress = Progress::new();
+            let mut idle = None;
             let mut fails = |steps: Vec<Action>| {
                 SHRINK_TIMEOUT.checked_sub(started.elapsed())?;
                 progress.show(|| format!("shrinking a failure of {} steps", stop.context.taken));
@@ -88,7 +91,7 @@ impl Failure {
         }
     }
 
-    /// What has happened, in a sentence.
+    /// Describes the failure in one sentence.
     fn summary(&self) -> String {
         let when = match (self.trace.steps.len(), self.question()) {
             (0, _) => "Before step 1".to_owned(),
@@ -102,7 +105,7 @@ impl Failure {
         format!("{when}, your node ({}) {what}.", self.node)
     }
 
-    /// The request with the wrong reply, if the trace does not show it.
+    /// Describes the request that got a wrong reply, if the case added it and so the trace does not show it.
     fn question(&self) -> Option<String> {
         let questions = &self.stop.context.questions;
         let missing = json!(self.sides()[0].first());
@@ -126,7 +129,7 @@ impl Failure {
         }
     }
 
-    /// What else the reader should know.
+    /// Additional notes for the reader of the report.
     fn remarks(&self) -> impl Iterator<Item = &'static str> {
         let differs = self.rule().map(|_| NEED_NOT_BE_UNSAFE);
         differs
@@ -134,7 +137,7 @@ impl Failure {
             .chain((self.keys == Keys::Several).then_some(SPREAD))
     }
 
-    /// What was expected and did not come, and what came instead.
+    /// The missing outputs and the unexpected ones.
     fn sides(&self) -> [&[Output]; 2] {
         match &self.stop.cause {
             Cause::Differs(difference) => {
@@ -151,7 +154,7 @@ impl Failure {
         })
     }
 
-    /// All of it, for programs.
+    /// The whole failure as JSON.
     pub fn json(&self) -> Value {
         let [expected, came] = self.sides();
         json!({
@@ -167,7 +170,7 @@ impl Failure {
         })
     }
 
-    /// Writes three files into `dir`: a page with the picture, the trace, and the lines that the node has got.
+    /// Writes three files into `dir`: a page with the picture, the trace, and the node's input lines.
     pub fn save(&self, dir: &Path) -> anyhow::Result<[PathBuf; 3]> {
         let title = format!("The stage {} fails at {}", self.stage.name(), self.node);
         let mut drawn = TraceSteps::of(&self.trace)?;
@@ -180,7 +183,7 @@ impl Failure {
             "{words} The picture shows what the model does. {}",
             joined(self.remarks(), " ")
         );
-        // A browser breaks a line at spaces.
+        // Add spaces, so that a browser can wrap the lines.
         let sides = self
             .rule()
             .map(|_| self.sides_as_text("\n").map(|side| side.replace(",\"", ", \"")));

@@ -5,7 +5,7 @@ use crate::lines::{Entry, Envelope, Event, Message, Output, Put, Request};
 
 const SEVERAL: [&str; 3] = ["k0", "k1", "k2"];
 
-/// What a failure says of [`Keys::Several`].
+/// The note in the report of a failure whose case uses [`Keys::Several`].
 pub const SPREAD: &str =
     "The steps call every key `k`. In the lines, the value vN has the key k0, k1 or k2: N modulo 3.";
 
@@ -17,7 +17,7 @@ pub enum Keys {
 }
 
 impl Keys {
-    /// All of them, given that of the `model`.
+    /// All keys of a case. `model` is the model's only key.
     pub fn all(self, model: &str) -> Vec<&str> {
         match self {
             Keys::One => vec![model],

@@ -8,15 +8,15 @@
 //! | file | what it holds |
 //! |---|---|
 //! | `lines` | the JSON Lines between the suite and a node |
-//! | `translate` | the same in the types of the protocol |
+//! | `translate` | converts those lines to and from the protocol's types |
 //! | `adapter` | our own replica behind those lines |
 //! | `stage` | the five stages: their scopes, and what they compare |
-//! | `expected` | what a node must and may put out in a step |
+//! | `expected` | the outputs that a node must or may produce in a step |
 //! | `case`, `cases` | a path as one replica sees it; all such paths of a stage |
 //! | `keys` | spreads the writes of a case over several keys |
 //! | `process` | the program, which may hang, exit or flood |
-//! | `printed` | takes a line of the program apart |
-//! | `run` | takes a node through a case, and is its disk |
+//! | `printed` | parses a line that the program has printed |
+//! | `run` | runs a case on a node, and acts as its disk |
 //! | `rule`, `failure` | the rule that a difference breaks; a failure, shrunk and drawn |
 
 pub mod adapter;

@@ -143,7 +143,7 @@ json_types! {
     }
 }
 
-/// Some languages write an empty list as null.
+/// Deserializes null as an empty list, because some languages write an empty list that way.
 fn or_empty<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Entry>, D::Error> {
     Ok(Option::deserialize(from)?.unwrap_or_default())
 }
@@ -159,7 +159,7 @@ impl Level {
         ["leader", "quorum", "all"][self as usize]
     }
 
-    /// On how many disks a write is when it is acknowledged.
+    /// How many disks have a write when it is acknowledged at this level.
     pub fn disks(self) -> usize {
         self as usize + 1
     }
@@ -182,7 +182,7 @@ impl Answer {
 }
 
 impl Output {
-    /// The `type` of a message, `reply` or `timer`.
+    /// The output's kind: `reply`, `timer`, or a message's `type`.
     pub fn kind(&self) -> &'static str {
         match self {
             Output::Message(Envelope { message, .. }) => match message {

@@ -1,4 +1,4 @@
-//! What a node has printed: taken apart, and made fit to be shown.
+//! Parses the lines that a node prints, and makes them safe to display.
 
 use serde_json::Value;
 
@@ -23,8 +23,8 @@ pub fn check_seq(of_answer: usize, of_input: usize) -> Result<(), String> {
     ))
 }
 
-/// Writes `1.0` as `1` throughout. JSON Schema takes both for integers, and some languages have only one type
-/// of number.
+/// Replaces `1.0` by `1` throughout `value`. JSON Schema treats both as integers, and some languages have
+/// only one type of number.
 pub fn whole_numbers(value: &mut Value) {
     match value {
         Value::Array(items) => items.iter_mut().for_each(whole_numbers),
@@ -82,12 +82,12 @@ pub fn parts(text: &str) -> Vec<&str> {
     parts
 }
 
-/// A node's text, cut short, and without what would steer a terminal or break XML.
+/// Truncates a node's text, and replaces the characters that would control a terminal or break XML.
 pub fn printable(text: &str) -> String {
     cut(text, CHARACTERS_MAX)
 }
 
-/// [`printable`], with so many characters at most.
+/// Like [`printable`], but keeps at most `characters_max` characters.
 pub fn cut(text: &str, characters_max: usize) -> String {
     let mut characters = text.chars().map(|character| match character {
         '\0'..='\x1f' | '\x7f'..='\u{9f}' | '\u{fffe}' | '\u{ffff}' => ' ',

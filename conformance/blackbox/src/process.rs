@@ -11,7 +11,7 @@ use std::io::{Read, Write};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
-/// What a node may print on stdout in one case: 16 MiB.
+/// The most that a node may print on stdout in one case: 16 MiB.
 const PRINTED_BYTES_MAX: usize = 16 << 20;
 
 /// How much of stderr is kept. Go and Java name the cause of a crash first, and Python names it last.
@@ -24,7 +24,7 @@ const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 /// A node's program.
 #[derive(Clone)]
 pub struct Program {
-    /// Its name and its arguments.
+    /// The program's name and its arguments.
     pub command: Vec<OsString>,
     /// How long one answer may take.
     pub timeout: Duration,
@@ -49,13 +49,13 @@ pub enum Broken {
     Garbles(String),
 }
 
-/// Dropping it kills it.
+/// A running process of the program. Dropping this value kills the process.
 pub struct Process {
     child: Child,
     pub timeout: Duration,
     /// The bytes for stdin that the pipe has not taken yet.
     unwritten: VecDeque<u8>,
-    /// Of stdout, what is not returned yet.
+    /// The bytes from stdout that `receive` has not returned yet.
     unread: Vec<u8>,
     printed_bytes: usize,
     /// The last bytes that the process has written to stderr in the current test case.
@@ -100,7 +100,7 @@ impl Process {
         self.stderr_tail.clear();
     }
 
-    /// From here on, the node may print as much as in a case.
+    /// Resets the count of printed bytes, so that the next answer may be as long as a whole case's output.
     pub fn begin_answer(&mut self) {
         self.printed_bytes = self.unread.len();
     }
@@ -111,7 +111,8 @@ impl Process {
         self.receive()
     }
 
-    /// The line is written while answers are awaited. So many can be sent ahead, and no pipe blocks.
+    /// Queues a line for stdin. `receive` writes it while waiting for answers, so many lines can be sent
+    /// ahead without blocking on a pipe.
     pub fn send(&mut self, line: &str) {
         self.stderr_head.clear();
         self.stderr_bytes = 0;
@@ -124,7 +125,8 @@ impl Process {
         let started = Instant::now();
         let mut searched = 0;
         loop {
-            // The pipe may be full, or closed. Then what it prints, and how it ends, say more than the error.
+            // Ignore errors: the pipe may be full or closed, and then the process's output and exit status
+            // say more than the error does.
             if let (Some(stdin), (unwritten @ [_, ..], _)) =
                 (&mut self.child.stdin, self.unwritten.as_slices())
                 && let Ok(count) = stdin.write(unwritten)
@@ -143,11 +145,11 @@ impl Process {
                 return Err(self.exit_status().map_or(Broken::Closes, Broken::Exits));
             }
             let Some(left) = self.timeout.checked_sub(started.elapsed()) else {
-                // A process that it has started may keep the pipe open.
+                // The process may have exited, while a child of it keeps the pipe open.
                 let status = self.child.try_wait().ok().flatten();
                 return Err(status.map_or(Broken::Hangs(self.timeout), Broken::Exits));
             };
-            // After an error, the loop looks again.
+            // Ignore errors, since the loop polls again.
             let _ = poll(
                 &mut self.pipes(!self.unwritten.is_empty()),
                 Timespec::try_from(left).ok().as_ref(),
@@ -177,7 +179,7 @@ impl Process {
         String::from_utf8_lossy(&self.stderr_tail[first..]).into_owned()
     }
 
-    /// Ends its input, so that it can exit in good order and write its coverage or profile.
+    /// Closes stdin, so that the process can exit cleanly and write its coverage or profile.
     pub fn finish(mut self) {
         self.child.stdin = None;
         self.exit_status();
@@ -220,9 +222,9 @@ impl Process {
     }
 }
 
-/// Returns how many bytes it has read. A pipe that has ended is closed.
+/// Appends the available bytes of `pipe` to `into`, and returns their number. Closes a pipe that has ended.
 fn read_available(pipe: &mut Option<impl Read>, into: &mut Vec<u8>) -> usize {
-    /// What a pipe holds.
+    /// The capacity of a pipe.
     const BYTES_MAX: u64 = 65_536;
     let before = into.len();
     pipe.take_if(|pipe| matches!(pipe.take(BYTES_MAX).read_to_end(into), Ok(0)));
@@ -239,7 +241,8 @@ impl Drop for Process {
     }
 }
 
-/// The command may be a script that starts the node. A process group of their own would hide both from Ctrl-C.
+/// Kills a process and its descendants, since the command may be a script that starts the node. A separate
+/// process group is not used, because Ctrl-C would not reach it.
 fn kill_tree(pid: Pid) {
     let threads = fs::read_dir(format!("/proc/{}/task", pid.as_raw_nonzero()));
     let threads = threads.into_iter().flatten().flatten();

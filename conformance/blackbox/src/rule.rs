@@ -1,4 +1,5 @@
-//! The rule of the specification that a difference is about. The suite sees outputs alone, so the mistake may be earlier.
+//! Finds the rule of the specification that a difference from the model violates. The suite sees only
+//! outputs, so the node's real mistake may have come earlier.
 
 use crate::case::{Context, Occasion};
 use crate::expected::Difference;
@@ -8,9 +9,9 @@ use serde::Serialize;
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct Rule {
-    /// A page and a heading.
+    /// The page and heading under which the rule is stated.
     pub section: &'static str,
-    /// Quoted from there.
+    /// The rule, quoted from that section.
     pub text: &'static str,
 }
 
@@ -90,7 +91,8 @@ impl Rule {
             Occasion::Overtaken if missing.is_empty() && unexpected.iter().any(is_written) => {
                 return OWN_SYNC;
             }
-            // The first stage has shown that it waits for its records. So it has written none.
+            // The first stage has shown that the node waits for its syncs. So an early message means that it
+            // has written no record.
             Occasion::Conflict if is_early => return TRUNCATES,
             _ if is_early => return HELD,
             Occasion::VoteRequest => VOTE,
@@ -143,7 +145,7 @@ fn is_written(output: &Output) -> bool {
     matches!(output, Output::Reply(Reply::Written { .. }))
 }
 
-/// That of the first append.
+/// The commit index of the first append among `outputs`.
 fn commit(outputs: &[Output]) -> Option<u64> {
     outputs.iter().find_map(|output| match output {
         Output::Message(Envelope {

@@ -1,4 +1,4 @@
-//! Takes a node through a case, and is its disk.
+//! Runs a case on a node, and acts as the node's disk.
 
 use crate::case::{Case, Context, Step};
 use crate::expected::Difference;
@@ -6,7 +6,8 @@ use crate::lines::{Answer, Envelope, Event, Input, Message, Output, json};
 use crate::printed;
 use crate::process::{Broken, Process};
 
-/// A node may answer each sync with further records. After so many, they wait for a later step.
+/// The most extra syncs in one step. A node may answer each sync with further records, which then wait for a
+/// later step.
 const SYNCS_MAX: usize = 3;
 
 /// Where and why a case has failed.
@@ -22,11 +23,11 @@ pub enum Cause {
     Broken(Broken),
 }
 
-/// A line to the node, and its line back.
+/// One input line to the node, and the node's answer.
 pub struct Exchange {
     pub input: String,
     pub answer: Option<String>,
-    /// It is a question that was answered correctly, and explains nothing.
+    /// Whether reports omit this exchange: the case added its requests, and the node answered them correctly.
     pub is_aside: bool,
 }
 
@@ -68,9 +69,9 @@ pub fn run(process: &mut Process, case: &Case) -> Result<(), Box<Stop>> {
 
 struct Run<'a> {
     process: &'a mut Process,
-    /// Each with the position of its step, and as the node has spelled it.
+    /// The node's records, exactly as it printed them, each with the position of its step.
     records: Vec<(usize, String)>,
-    /// How many of them are on the disk.
+    /// How many of the `records` are durable.
     synced: usize,
     /// Each `request_vote` so far, with its sender.
     vote_requests: Vec<(u8, Message)>,
@@ -136,7 +137,8 @@ impl Run<'_> {
             .collect()
     }
 
-    /// The cases expect `vote`. Without rebuilds, a `vote_for` means the same if it repeats the `last` of the request.
+    /// Converts a `vote_for` into the `vote` that the cases expect. Without rebuilds, both mean the same if
+    /// the `vote_for` repeats the `last` of the request.
     fn with_plain_vote(&self, mut output: Output) -> Result<Output, Broken> {
         if let Output::Message(Envelope { to, message }) = &mut output
             && let Message::VoteFor { epoch, last } = *message

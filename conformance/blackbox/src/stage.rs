@@ -1,5 +1,6 @@
-//! The stages. A node that has only the rules of the first ones passes those, so a mistake fails the stage of its rule:
-//! a stage ignores the outputs of later ones, and ends a case before a step that needs a later one.
+//! The stages of the exact mode. A node that implements only the first stages passes those, so a mistake
+//! fails the stage that its rule belongs to. To that end, a stage ignores the outputs of later stages, and
+//! ends a case before a step that needs one of them.
 
 use katakv_core::{EntryId, Input, Log, Message, Role, Timer};
 use katakv_model_actors::{MemNode, Scope, scopes};
@@ -29,24 +30,25 @@ pub enum Stage {
 #[derive(Clone, Copy)]
 pub(crate) enum Paths {
     EveryEdge,
-    /// So many random walks, the same in each run.
+    /// This many random walks, the same in each run.
     Walks(u64),
-    /// The same, but long ones, whose writes go to several keys.
+    /// Like `Walks`, but the walks are long, and their writes go to several keys.
     LongWalks(u64),
 }
 
-/// A search leaves out the messages that the protocol ignores, and a wrong node may not ignore them. A node has no disk
-/// but its records, so a crash loses its store.
+/// The bounds that every scope gets. A search normally skips the messages that the protocol ignores, but a
+/// faulty node may not ignore them. A node has no disk besides its records, so a crash loses its store.
 const OF_EVERY_SCOPE: &str = "drop_dead_messages=false,skip_no_op_deliveries=false,stores=[lost]";
 
-/// What the walks change in a scope, unless it says otherwise.
+/// The default bounds of a scope for random walks.
 const OF_WALKS: &str = "writes=6,batches=[1,2,3],levels=[leader,quorum,all],window=2,crashes=3,heartbeats=6";
 
-/// What the long walks change besides. Epochs and indexes get two digits, and a replica leads more than once.
+/// The additional bounds for long walks. Epochs and indexes reach two digits, and a replica leads more than
+/// once.
 const OF_LONG_WALKS: &str = "epochs=16,writes=8,crashes=6,heartbeats=30";
 
 impl Stage {
-    /// In the order in which they are passed.
+    /// All stages, in the order in which a node passes them.
     pub const ALL: [Stage; 5] = [
         Stage::DurableWrites,
         Stage::Replication,
@@ -55,7 +57,7 @@ impl Stage {
         Stage::ReadYourWrites,
     ];
 
-    /// Its name on the command line.
+    /// The stage's name on the command line.
     pub fn name(self) -> &'static str {
         [
             "durable-writes",
@@ -124,7 +126,7 @@ impl Stage {
         })
     }
 
-    /// A path that is too long for its small scopes, and too rare for its walks.
+    /// A stored path that is too long for the stage's small scopes, and too rare for its walks.
     pub(crate) fn trace(self) -> Option<Trace> {
         let text = match self {
             Stage::DurableWrites => include_str!("../traces/restarted-leader.trace"),
@@ -135,7 +137,7 @@ impl Stage {
         Some(Trace::from_text(text).expect("it is a path of the model"))
     }
 
-    /// The kinds of outputs that it compares.
+    /// The kinds of outputs that this stage compares.
     pub(crate) fn compared(self) -> &'static [&'static str] {
         const KINDS: &[&str] = &[
             "append",
@@ -178,7 +180,8 @@ impl Stage {
                 if entries.iter().map(|entry| &entry.id).chain([prev]).any(conflicts) {
                     Stage::Failover
                 } else if follows && *prev == node.log().last() && !entries.is_empty() {
-                    // Also from a later leader: that shows what a restarted leader has kept.
+                    // This includes an append from a later leader, which shows what a restarted leader has
+                    // kept.
                     Stage::DurableWrites
                 } else if *epoch == node.epoch() {
                     Stage::Replication

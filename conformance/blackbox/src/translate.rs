@@ -1,4 +1,5 @@
-//! Between the lines and the types of the protocol. What is outside the suite has no line: no scope of a stage has it.
+//! Converts between the JSON lines and the protocol's types. Features outside the suite have no JSON form,
+//! and no scope of a stage uses them.
 
 use crate::lines::{
     Entry, EntryId, Envelope, Event, Level, Limits, Message, Output, Put, Reply, Request, Timer,
@@ -10,7 +11,8 @@ use katakv_core::{
 
 impl From<protocol::EntryId> for EntryId {
     fn from(id: protocol::EntryId) -> EntryId {
-        let (epoch, index) = (id.epoch.0, id.index.0);
+        let epoch = id.epoch.0;
+        let index = id.index.0;
         EntryId { epoch, index }
     }
 }
@@ -39,14 +41,16 @@ impl From<&Op> for Put {
         let Op::Put { key, value } = op else {
             unreachable!("{op} is outside the suite")
         };
-        let (key, value) = (text(key), text(value));
+        let key = text(key);
+        let value = text(value);
         Put { key, value }
     }
 }
 
 impl From<Put> for Op {
     fn from(put: Put) -> Op {
-        let (key, value) = (put.key.into(), put.value.into());
+        let key = put.key.into();
+        let value = put.value.into();
         Op::Put { key, value }
     }
 }
@@ -166,7 +170,8 @@ impl From<&protocol::Request> for Request {
         let RequestBody::Write { op, level } = &request.body else {
             unreachable!("the clients of the scopes only write")
         };
-        let (id, Put { key, value }) = (request.id.0, op.into());
+        let id = request.id.0;
+        let Put { key, value } = op.into();
         let level = match level {
             AckLevel::Leader => Level::Leader,
             AckLevel::Quorum => Level::Quorum,
@@ -199,7 +204,8 @@ impl From<Request> for protocol::Request {
                 (RequestId(id), RequestBody::Write { op, level })
             }
             Request::Get { id, key, seen } => {
-                let (key, seen) = (key.into(), seen.into());
+                let key = key.into();
+                let seen = seen.into();
                 (RequestId(id), RequestBody::Read { key, seen })
             }
         };
@@ -241,7 +247,7 @@ impl Reply {
 }
 
 impl Output {
-    /// `None` for a record, which cannot be observed.
+    /// The output for `effect`. `None` for a record, which the suite does not compare.
     pub fn of(effect: &Effect) -> Option<Output> {
         match effect {
             Effect::Persist(_) => None,
@@ -259,7 +265,7 @@ impl Output {
 }
 
 impl Event {
-    /// Without the count of a sync: only the node's disk knows it.
+    /// The event for `input`. The count of a sync is left at 0, because it depends on the node's own records.
     pub fn of(input: &protocol::Input) -> Event {
         match input {
             protocol::Input::Receive { from, message } => Event::Message {
@@ -277,7 +283,7 @@ impl Event {
         }
     }
 
-    /// Without the records: only the node's disk knows them.
+    /// The `start` event for a replica. Its records are left empty, for the runner to fill in the node's own.
     pub fn start(&Config { id, peers, limits }: &Config) -> Event {
         Event::Start {
             id: id.0,

@@ -25,14 +25,14 @@ pub enum Action {
     },
     /// A running timer fires.
     Timeout { node: u8, timer: String },
-    /// The unsynced records of the oldest so many `answers` become durable.
+    /// The replica's oldest unsynced records become durable: those of up to `answers` answers.
     Sync { node: u8, answers: usize },
     /// The replica restarts. Of its unsynced records, those of the oldest `keep` answers have reached the
     /// disk.
     Crash { node: u8, keep: usize },
     /// Clients send these writes. Their ids must grow along the path.
     Put { node: u8, writes: Vec<Write> },
-    /// New sessions read `key`, or else every key, and so do the sessions that have written it last.
+    /// New sessions read `key`, or every key if it is `None`. So do the sessions that wrote it last.
     Read { node: u8, key: Option<String> },
     /// One of the actions that the node offers.
     #[serde(rename = "action")]
@@ -45,7 +45,7 @@ pub enum Action {
     Disconnect { node: u8, peer: u8 },
 }
 
-/// Its value is `v` and its id, so a value names its write.
+/// A client's write. The value written is `v` followed by the id, so a value identifies its write.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Write {

@@ -1,5 +1,5 @@
-//! A node's line. Beside the keys of the exact mode, it may say who leads, which timers run, and what the
-//! node offers.
+//! Parses a node's answer. Besides the keys of the exact mode, an answer may say who leads, which timers run,
+//! and what the node offers.
 
 use super::offers::{Offers, REPLICAS_MAX};
 use super::payload::Payload;
@@ -11,15 +11,15 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// All that follows from one input. The order of replies, and of messages to different replicas, is not the
-/// node's.
+/// A node's outputs for one input. Replies are sorted by id and messages by receiver, so the order in which
+/// the node printed them is lost.
 #[derive(Debug, PartialEq)]
 pub struct Answer {
     pub records: Vec<Payload>,
-    /// Each with its receiver.
+    /// The messages to send, each with its receiver.
     pub messages: Vec<(u8, Arc<Payload>)>,
     pub replies: Vec<Reply>,
-    /// Starts in place of all that run.
+    /// A timer to start, which replaces all running timers.
     pub timer: Option<String>,
     pub stop_timers: Vec<String>,
     pub start_timers: Vec<String>,
@@ -62,8 +62,8 @@ pub enum Outcome {
 }
 
 impl Answer {
-    /// The error says why `line` is no answer to the input `seq`. Unless the links `keep_order`, that of
-    /// messages means nothing.
+    /// Parses `line` as the answer to the input `seq`, or says why it is invalid. The order of the messages
+    /// to one receiver is kept only if the links `keep_order`.
     pub fn parse(line: &[u8], seq: usize, keep_order: bool) -> Result<Answer, String> {
         let (line, mut object) = printed::object(line)?;
         printed::check_seq(take(&mut object, "seq")?.ok_or("it has no `seq`")?, seq)?;
@@ -112,7 +112,7 @@ impl Reply {
     }
 }
 
-/// Null is the same as a missing key.
+/// Takes the value of `key` out of `object` and parses it. Null counts as a missing key.
 fn take<T: DeserializeOwned>(object: &mut Value, key: &str) -> Result<Option<T>, String> {
     let Some(mut value) = object.get_mut(key).map(Value::take) else {
         return Ok(None);

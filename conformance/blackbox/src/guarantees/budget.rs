@@ -19,7 +19,8 @@ pub struct Budget {
     /// Names the stage in the line of progress. Without a name, no line is shown.
     pub stage: Option<&'static str>,
     pub steps: usize,
-    /// The inputs that processes have got: none for a cached step, and many to restore an earlier state.
+    /// How many inputs the processes have received. A cached step needs none, and restoring an earlier state
+    /// needs many.
     pub inputs: usize,
     /// The time spent on answers that never came.
     pub hung: Duration,

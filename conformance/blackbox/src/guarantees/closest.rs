@@ -11,8 +11,8 @@ use super::world::World;
 use std::cmp::Reverse;
 
 impl World {
-    /// `action`, or else the possible step that is most like it. Steps before it were left out, or the
-    /// program has changed.
+    /// Returns `action` if it is possible, or else the most similar possible step, if any. A step can become
+    /// impossible because earlier steps were removed, or because the program has changed.
     pub fn closest(&self, action: &Action) -> Option<Action> {
         let offers = &self.setup.offers;
         let Some(replica) = self.replicas.get(usize::from(action.node())) else {

@@ -1,7 +1,7 @@
-//! Links that lose no message in silence, as those of TCP.
+//! Links that, like TCP, never lose a message without reporting it.
 //!
-//! Two replicas have one connection after the other. Of what was sent on a connection, a prefix arrives. Each
-//! end learns in a step of its own that the connection is lost, and uses the next one from then on.
+//! Two replicas use a sequence of connections. A prefix of the messages sent on a connection arrives. Each
+//! end learns in a separate step that the connection is lost, and uses the next one from then on.
 
 use super::action::Action;
 use super::offers::{Links, REPLICAS_MAX};
@@ -44,7 +44,7 @@ impl Connections {
         self.socket_mut(letter.to, letter.from).expects.message += 1;
     }
 
-    /// `node` gives up its connection to `peer`, and takes the one that the peer has opened, or opens one.
+    /// Makes `node` drop its connection to `peer`. It accepts the one that the peer has opened, or opens one.
     pub fn renew(&mut self, node: u8, peer: u8) {
         let next = self.socket(node, peer).sends.connection + 1;
         let first = Position {
@@ -59,7 +59,7 @@ impl Connections {
 }
 
 impl World {
-    /// Whether the two are joined by connections. A replica needs none to reach itself.
+    /// Whether the link between `node` and `peer` uses connections. A replica needs none to reach itself.
     pub fn has_connection(&self, node: u8, peer: u8) -> bool {
         self.setup.offers.links == Links::Connections && node != peer && self.nodes().contains(&peer)
     }
@@ -69,15 +69,15 @@ impl World {
         !self.has_connection(to, from) || letter.position == self.connections.socket(to, from).expects
     }
 
-    /// Whether `letter` is on a connection that its receiver has not taken yet.
+    /// Whether `letter` was sent on a connection that its receiver has not accepted yet.
     pub fn is_early(&self, letter: &Letter) -> bool {
         let Letter { from, to, .. } = *letter;
         let expected = self.connections.socket(to, from).expects;
         self.has_connection(to, from) && letter.position.connection > expected.connection
     }
 
-    /// Each replica and peer of which the replica has yet to learn that their connection is lost: the peer
-    /// has gone on, and its next message will not arrive.
+    /// The pairs `(node, peer)` in which `node` has yet to learn that the connection is lost. The peer has
+    /// sent more or has reconnected, and the message that `node` expects next will not arrive.
     pub fn broken_connections(&self) -> impl Iterator<Item = (u8, u8)> {
         let is_broken = |&(node, peer): &(u8, u8)| {
             let expected = self.connections.socket(node, peer).expects;
@@ -96,7 +96,7 @@ impl World {
         pairs.filter(is_broken)
     }
 
-    /// The next step that mends a broken connection between two replicas that can `reach` each other.
+    /// The next step that repairs a broken connection between two replicas that can `reach` each other.
     pub fn reconnection(&self, reach: impl Fn(u8, u8) -> bool) -> Option<Action> {
         let (node, peer) = self
             .broken_connections()

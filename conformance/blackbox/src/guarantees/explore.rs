@@ -1,7 +1,7 @@
-//! A finding in Stateright's Explorer. Each step that the user takes there is taken by the real nodes.
+//! Shows a finding in Stateright's Explorer. The real nodes execute each step that the user takes there.
 //!
-//! The Explorer takes every path from its beginning, again and again. So a state is the number of a path, and
-//! each is kept.
+//! The Explorer repeatedly replays every path from its beginning. So every visited path is cached, and a
+//! state is only the number of a path.
 
 use super::action::{Action, Write};
 use super::finding::Finding;
@@ -25,7 +25,7 @@ use std::sync::{Mutex, MutexGuard};
 
 const TITLE: &str = "Your node";
 
-/// A search in the Explorer ends after so many states.
+/// The most states that a search in the Explorer visits.
 const STATES_MAX: usize = 10_000;
 
 /// How many characters of a step the Explorer lists.
@@ -41,7 +41,7 @@ pub enum Move {
 struct Visited {
     story: Story,
     path: Path,
-    /// How many steps of the finding it has taken, unless it has taken others.
+    /// How many steps of the finding this path has followed. `None` once it has left the finding.
     followed: Option<usize>,
     /// The moves that were taken from here, each with the state that it leads to.
     next: Vec<(Move, usize)>,
@@ -51,7 +51,7 @@ pub struct YourNode {
     limits: String,
     offers: Offers,
     found: Vec<Move>,
-    /// Tells the addresses of this finding from those of others.
+    /// A digest of the finding, which distinguishes its URLs from those of other findings.
     name: u64,
     nodes: Mutex<Nodes>,
     visited: Mutex<Vec<Visited>>,
@@ -65,7 +65,7 @@ impl Finding {
     }
 }
 
-/// [`Finding::explore`] for the path in `file`, whatever the program does on it today.
+/// Like [`Finding::explore`], but for the path in `file`, whether or not the program still fails on it.
 pub fn explore(
     program: &Program,
     file: &std::path::Path,
@@ -124,8 +124,8 @@ impl YourNode {
         })
     }
 
-    /// The finding as the Explorer names it: the first state, and the place of each step among the possible
-    /// ones.
+    /// The finding in the notation of the Explorer's URLs: the first state, and then the index of each step
+    /// among the possible ones.
     pub fn choices(&self) -> Option<Vec<usize>> {
         let mut state = 0;
         let mut choices = vec![0];
@@ -156,7 +156,7 @@ impl YourNode {
         self.violation(*state) != Some(Kind::Breaks(Guarantee::ALL[GUARANTEE]))
     }
 
-    /// The next step of the finding comes first.
+    /// The moves that are possible in `state`. The next step of the finding comes first.
     fn moves(&self, state: usize) -> Vec<Move> {
         let visited = &self.visited()[state];
         if visited.story.violation.is_some() || visited.path.recovery.is_some() {
@@ -205,7 +205,8 @@ impl YourNode {
                 steps.push(Action::Put { node, writes });
             }
         }
-        // The Explorer tries every move of every state on its way, and a recovery may take seconds.
+        // Offer a recovery only off the finding or at its end. The Explorer tries every move of every state
+        // on its way, and a recovery may take seconds.
         let recovery = next
             .is_none()
             .then_some(Move::EndFaults(self.offers.levels[0], None));
@@ -297,7 +298,7 @@ impl Model for YourNode {
             .collect()
     }
 
-    /// Any markup may stand where the Explorer expects a picture.
+    /// Renders the view of a path. The Explorer accepts any markup where it expects a picture.
     fn as_svg(&self, path: stateright::Path<usize, Move>) -> Option<String> {
         let next = Vec::from_iter(self.moves(*path.last_state()).iter().map(|next| match next {
             Move::Step(step) => step.to_string(),

@@ -42,7 +42,7 @@ pub fn file_stem(place: usize) -> String {
     }
 }
 
-/// A path at whose end a node breaks a guarantee, or does not keep to the lines.
+/// A path at whose end a node breaks a guarantee, or violates the JSON protocol.
 pub struct Finding {
     pub(super) violation: Violation,
     pub(super) path: Path,
@@ -197,8 +197,8 @@ impl Finding {
         })
     }
 
-    /// Writes into `dir` what there is of these: the page, its picture, the path, and the inputs of the
-    /// process that is at fault. The file names begin with `stem`. The `replayed` file stays as it is.
+    /// Writes those of these files into `dir` that the finding has: the page, its picture, the path, and the
+    /// inputs of the failing process. The file names begin with `stem`. Never overwrites the `replayed` file.
     pub(super) fn save(
         &self,
         dir: &std::path::Path,

@@ -13,15 +13,15 @@
 //! | `nodes` | the processes, as a function from a replica's inputs to its next answer |
 //! | `action`, `world` | the steps; the disks, timers and links that they change |
 //! | `closest`, `renaming` | the possible step that is most like a planned one; the same under other names |
-//! | `connections` | links whose ends are told of each loss |
-//! | `checker` | what clients were told, and whether that fits together |
-//! | `recovery` | the faults end, perhaps but one, and a new write must succeed |
+//! | `connections` | links that report each loss to both ends |
+//! | `checker` | the replies to clients, and whether they are consistent |
+//! | `recovery` | the faults end, except perhaps one, and a new write must succeed |
 //! | `plan`, `search` | what to search; where walks begin, and their branches |
 //! | `budget` | the limits of steps and time, and the line of progress |
 //! | `schedule` | which steps a walk takes |
 //! | `scripted` | guided scenarios, made of whole elections and partitions |
 //! | `path`, `shrink` | steps as a file, and their replay; a shorter path to the same violation |
-//! | `story`, `finding`, `explore` | steps in words; a finding, told and saved; the same in the Explorer |
+//! | `story`, `finding`, `explore` | steps in words; a finding's report and files; its Explorer view |
 //! | `verdict` | what was searched and found, for people and programs |
 
 mod action;

@@ -1,8 +1,8 @@
 //! The processes, as a function from a replica's inputs since its `start` to its next answer.
 //!
-//! A process cannot be copied. To go on from an earlier state, it gets the same inputs again. It must give
-//! the same answers, so each such replay also tests that the node is deterministic. A step that is known
-//! needs no process.
+//! A process cannot be copied. To continue from an earlier state, it gets the same inputs again. It must give
+//! the same answers, so each such replay also tests that the node is deterministic. A step whose answer is
+//! cached needs no process.
 //!
 //! A process gets a new input only after it has itself given every earlier answer of that incarnation. So
 //! the checker sees one real execution even if the node is not deterministic: a process that answers
@@ -23,27 +23,28 @@ use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-/// From so many bytes of lines on, the exchanges should be forgotten.
+/// Once the cached exchanges exceed this many bytes, they should be dropped.
 const KEPT_BYTES_MAX: usize = 32 << 20;
 
-/// One path must not print more: 1 GiB.
+/// The most bytes that the processes may print on one path: 1 GiB.
 const PRINTED_BYTES_MAX: usize = 1 << 30;
 
 /// Replaces the index of a process's last exchange when its state matches no recorded exchange: either the
 /// process has answered differently than before, or `Nodes::forget` has dropped the exchanges.
 const NOWHERE: usize = usize::MAX;
 
-/// Names an exchange: the place of the one before it, and the digest of its input.
+/// Identifies an exchange by the index of the previous exchange and the digest of its own input.
 type Key = (Option<usize>, u64);
 
 fn key(previous: Option<usize>, input: &str) -> Key {
     (previous, digest(&input))
 }
 
-/// A line to a replica, and its line back.
+/// One input line to a replica, and the replica's answer.
 #[derive(Debug)]
 pub struct Exchange {
-    /// Its place among all that are kept, and that of the one before it in the same life.
+    /// The index of this exchange in `Nodes::exchanges`. `previous` is the index of the exchange before it in
+    /// the same incarnation.
     place: usize,
     previous: Option<usize>,
     seq: usize,
@@ -59,11 +60,11 @@ pub struct Nodes {
     pub budget: Budget,
     /// The most steps that a successful recovery has taken.
     pub slowest_recovery: usize,
-    /// Each with the place of its last exchange.
+    /// The process of each replica, with the index of its last exchange.
     processes: [Option<(Process, usize)>; REPLICAS_MAX],
     exchanges: Vec<Arc<Exchange>>,
     known: HashMap<Key, Arc<Exchange>>,
-    /// What processes that have ended have answered. Their successors are asked again.
+    /// The answers of processes that have ended. New processes get these inputs again, and must agree.
     former: HashMap<Key, Arc<Exchange>>,
     bytes: usize,
     keeps_logs: bool,
@@ -76,8 +77,8 @@ pub struct Nodes {
     recorded_violation: Option<Violation>,
     /// Whether the order of the messages to one replica counts.
     pub keep_order: bool,
-    /// How long an answer may take, if that is less than the program's timeout. The first answer of a process
-    /// has the whole timeout. If this is set, a hang is not tried again.
+    /// A shorter timeout for answers than the program's own. The first answer of a process still gets the
+    /// full timeout. While this is set, a hang is not retried.
     pub hurry: Option<Duration>,
 }
 
@@ -120,8 +121,8 @@ impl Nodes {
         self.forget();
     }
 
-    /// What `node` answers after the exchange `previous`, or at a start. `fields` are those of the input,
-    /// without `seq`.
+    /// Returns the answer of `node` to an input that follows the exchange `previous`, or to a `start` if that
+    /// is `None`. `fields` are the input's JSON fields, without `seq`.
     pub fn ask(
         &mut self,
         node: u8,
@@ -139,7 +140,7 @@ impl Nodes {
             return Err(violation.clone());
         }
         match self.ask_process(node, key, &input) {
-            // The machine may have been busy. A node that hangs does so in a new process, too.
+            // Retry once, since the machine may have been busy. A real hang recurs in a new process.
             Err(violation) if violation.kind == Kind::Hangs && self.hurry.is_none() => {
                 let timeout = self.program.timeout;
                 note(format_args!(
@@ -188,7 +189,7 @@ impl Nodes {
     /// so that no input follows an answer that differs.
     fn restore(&mut self, process: &mut Process, node: u8, last: Option<usize>) -> Result<(), Violation> {
         let batch_size = if self.is_deterministic { usize::MAX } else { 1 };
-        for batch in self.life(last).chunks(batch_size) {
+        for batch in self.incarnation(last).chunks(batch_size) {
             for exchange in batch {
                 process.send(&exchange.input);
             }
@@ -199,7 +200,7 @@ impl Nodes {
         Ok(())
     }
 
-    /// The violation for an answer that can be read, but makes no sense where it stands.
+    /// The violation for an answer that parses, but makes no sense at this point of the path.
     pub fn refuse(&self, node: u8, exchange: &Exchange, why: String) -> Violation {
         if let Some(violation) = &self.recorded_violation {
             return violation.clone();
@@ -209,26 +210,26 @@ impl Nodes {
         violation
     }
 
-    /// From now on new processes answer, and each must answer as the former ones did.
+    /// Ends the processes. New processes answer from now on, and must answer as the former ones did.
     pub fn renew(&mut self) {
         self.finish();
         self.former.extend(self.known.drain());
     }
 
-    /// From now on the stderr of each exchange is kept. New processes answer, so no exchange lacks it.
+    /// Keeps the stderr of each exchange from now on. Replaces the processes, so that no exchange lacks it.
     pub fn keep_logs(&mut self) {
         self.renew();
         self.keeps_logs = true;
     }
 
-    /// Frees the memory, if much is used. No earlier exchange may be continued afterwards.
+    /// Drops the cached exchanges if they use much memory. No earlier exchange may be continued afterwards.
     pub fn tidy(&mut self) {
         if self.is_full() {
             self.forget();
         }
     }
 
-    /// Frees the memory, however little is used.
+    /// Drops all cached exchanges, however little memory they use.
     pub fn forget(&mut self) {
         self.exchanges.clear();
         self.known.clear();
@@ -248,14 +249,15 @@ impl Nodes {
         self.bytes > KEPT_BYTES_MAX
     }
 
-    /// Lets the processes exit in good order.
+    /// Lets the processes exit cleanly.
     pub fn finish(&mut self) {
         for (process, _) in self.processes.iter_mut().filter_map(Option::take) {
             process.finish();
         }
     }
 
-    /// The process of `node`, and the place of its last exchange. The caller puts it back, unless it fails.
+    /// Takes or starts the process of `node`, and returns it with the index of its last exchange. The caller
+    /// puts the process back, unless the process fails.
     fn process(&mut self, node: u8) -> Result<(Process, Option<usize>), Violation> {
         if let Some((mut process, at)) = self.processes[usize::from(node)].take() {
             process.timeout = self.timeout();
@@ -270,15 +272,15 @@ impl Nodes {
         self.program.timeout.min(self.hurry.unwrap_or(Duration::MAX))
     }
 
-    /// The exchanges from a start up to `last`.
-    fn life(&self, last: Option<usize>) -> Vec<Arc<Exchange>> {
+    /// The exchanges of one incarnation, from its `start` up to `last`.
+    fn incarnation(&self, last: Option<usize>) -> Vec<Arc<Exchange>> {
         let backwards = std::iter::successors(last, |place| self.exchanges[*place].previous);
         let mut life = Vec::from_iter(backwards.map(|place| Arc::clone(&self.exchanges[place])));
         life.reverse();
         life
     }
 
-    /// Reads the answer to `input`. If there is an `earlier` one, the two must say the same.
+    /// Reads the answer to `input`. If there is an `earlier` answer, the two must be equivalent.
     fn receive(
         &mut self,
         process: &mut Process,
@@ -350,7 +352,7 @@ impl Nodes {
 
     fn inputs(&self, previous: Option<usize>, input: &str) -> Vec<String> {
         let earlier = self
-            .life(previous)
+            .incarnation(previous)
             .into_iter()
             .map(|exchange| exchange.input.clone());
         earlier.chain([input.to_owned()]).collect()

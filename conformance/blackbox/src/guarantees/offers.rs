@@ -20,7 +20,7 @@ pub fn is_cluster_size(replicas: u8) -> bool {
     (REPLICAS_MIN..=REPLICAS_MAX as u8).contains(&replicas)
 }
 
-/// How many times as long as the shortest timer the longest one may be.
+/// The highest allowed ratio of the longest timer's duration to the shortest one's.
 const TIMER_RATIO_MAX: f64 = 1000.0;
 
 /// A node that declares nothing offers all that the exact mode asks for.
@@ -123,7 +123,7 @@ impl Default for Offers {
 }
 
 impl Offers {
-    /// What is wrong with them, if anything is.
+    /// Validates the offers. The error says what is wrong.
     pub fn check(&self) -> Result<(), String> {
         if self.levels.is_empty() {
             return Err("`offers.levels` is empty, so nothing could be written".into());
@@ -145,7 +145,8 @@ impl Offers {
         Ok(())
     }
 
-    /// These offers, with the user's in place of some. A text such as `a,b` may stand for a list.
+    /// Returns these offers with the user's overrides from `replaced`. A string such as `a,b` may stand for a
+    /// list.
     pub fn with(&self, replaced: &Map<String, Value>) -> Result<Offers, String> {
         let mut all = json!(self);
         let item = |word: &str| word.parse::<u8>().map_or_else(|_| json!(word), Value::from);
@@ -219,7 +220,7 @@ impl Offers {
         matches!(self.reads, Reads::Session | Reads::Leader)
     }
 
-    /// How many times as long as the shortest timer this one is.
+    /// The duration of `timer`, as a multiple of the shortest timer's duration.
     pub fn duration(&self, timer: &str) -> f64 {
         self.timers[timer] / self.timers.values().copied().fold(f64::MAX, f64::min)
     }
@@ -232,7 +233,7 @@ impl Offers {
             .fold(1.0, f64::max)
     }
 
-    /// The values of each limit: of those of the exact mode, and of the node's own.
+    /// The possible values of each limit, both for the limits of the exact mode and for the node's own.
     pub fn all_limits(&self) -> BTreeMap<String, Vec<Value>> {
         let standard = json!({
             "window": [4, 1, 2],
@@ -255,7 +256,7 @@ impl Offers {
     }
 }
 
-/// What stays the same along a path.
+/// The settings that stay the same along a path.
 #[derive(Clone, Debug)]
 pub struct Setup {
     pub offers: Offers,
@@ -272,7 +273,7 @@ pub struct Setup {
 }
 
 impl Setup {
-    /// The first value of all that varies.
+    /// The default setup: the first offered cluster size, the first value of each limit, and seed 0.
     pub fn plain(offers: &Offers, without: &[Guarantee]) -> Setup {
         Setup {
             offers: offers.clone(),
@@ -284,8 +285,8 @@ impl Setup {
         }
     }
 
-    /// Whether the search asks for other members. With every third seed it does not: the checker knows the
-    /// quorum only while the members stay.
+    /// Whether the search requests membership changes. It requests none with every third seed, because the
+    /// checker knows the quorum only while the members are unchanged.
     pub fn changes_members(&self) -> bool {
         self.offers.membership && !self.seed.is_multiple_of(3)
     }

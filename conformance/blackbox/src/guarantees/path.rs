@@ -1,4 +1,4 @@
-//! Steps from empty disks, as they are saved in a file; and their replay.
+//! A path is a sequence of steps that begins with empty disks. This module saves, reads and replays paths.
 
 use super::action::Action;
 use super::nodes::Nodes;
@@ -17,10 +17,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use std::sync::Arc;
 
-/// The version of the file. Every later release reads this one.
+/// The version of the file format. Every later release can read this version.
 const FORMAT: u32 = 1;
 
-/// No path prints more than 1 GiB.
+/// The largest file that is read. The nodes print at most 1 GiB on one path.
 const FILE_BYTES_MAX: u64 = 1 << 30;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -29,7 +29,7 @@ pub struct Path {
     /// How many members the cluster begins with.
     #[serde(default = "fewest_replicas")]
     pub replicas: u8,
-    /// A limit that is missing has its first value.
+    /// The values of the limits. A missing limit gets its first offered value.
     #[serde(default)]
     pub limits: Map<String, Value>,
     /// The offers that the user has replaced.
@@ -46,7 +46,7 @@ pub struct Path {
     pub steps: Vec<Action>,
     /// If the faults end after the steps: the level of the write that must then reach every replica.
     pub recovery: Option<Level>,
-    /// The fault that does not end then.
+    /// The fault that continues during the recovery.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lasting: Option<Fault>,
     /// How well the finding replayed when it was saved.
@@ -65,12 +65,12 @@ fn fewest_replicas() -> u8 {
     REPLICAS_MIN
 }
 
-/// What has become of a path.
+/// The result of replaying a path.
 pub struct Replayed {
     pub world: World,
     /// The steps that were possible, up to the violation.
     pub taken: Path,
-    /// How many steps were taken as they stand in the path.
+    /// How many steps were taken exactly as the path has them.
     pub unchanged: usize,
     /// The steps that were not possible in any form, each with its number.
     pub skipped: Vec<String>,
@@ -104,8 +104,9 @@ impl Path {
         }
     }
 
-    /// The path to a `violation` in a recovery. Only a lack of progress needs the recovery. For other
-    /// violations its `steps` are steps like any others, and can be shrunk.
+    /// Completes the path to a `violation` that occurred during a recovery. Only a lack of progress needs the
+    /// recovery itself. For other violations, the recovery's `steps` are appended as ordinary steps, so that
+    /// they can be shrunk.
     pub fn with_recovery(
         mut self,
         level: Level,
@@ -125,7 +126,7 @@ impl Path {
         self
     }
 
-    /// Before any replica has started.
+    /// The path's initial world, before any replica has started.
     pub fn world(&self, offers: &Offers) -> World {
         let mut limits = offers.first_limits();
         limits.extend(self.limits.clone());
@@ -205,7 +206,8 @@ impl Path {
         }
     }
 
-    /// Whether the link of `step` has a form of message that this path never names, or the node does not offer its timer.
+    /// Whether the message or timer of `step` may have been renamed: its link carries a form of message that
+    /// this path never names, or the node does not offer its timer.
     fn is_replaced(&self, step: &Action, world: &World) -> bool {
         match step {
             Action::Deliver { from, to, .. } => {
@@ -230,7 +232,7 @@ impl Path {
         printable(&format!("The limits: {}.", joined(limits, ", ")))
     }
 
-    /// The file: JSON, with one step a line. `about` is for the reader.
+    /// The text of the path's file: JSON, with one step per line. `about` is a description for human readers.
     pub fn to_text(&self, about: &str) -> String {
         let steps = joined(self.steps.iter().map(|step| format!("\n    {}", json(step))), ",");
         let fields = [

@@ -1,5 +1,5 @@
-//! A message or a record: any JSON value. The suite passes on its text, and looks into it only to steer and
-//! to draw.
+//! A message or a record, which may be any JSON value. The suite forwards its text unchanged, and inspects it
+//! only to steer the search and to draw pictures.
 
 use crate::printed::{cut, parts};
 use katakv_model_actors::world::digest::digest;
@@ -15,10 +15,10 @@ const KIND_KEYS: [&str; 4] = ["type", "kind", "msg_type", "t"];
 const LABEL_CHARACTERS_MAX: usize = 24;
 const TEXT_CHARACTERS_MAX: usize = 240;
 
-/// Two are equal if their values are, however they are spelled.
+/// A message or a record. Two payloads are equal if their JSON values are, however those are formatted.
 #[derive(Debug)]
 pub struct Payload {
-    /// As the node has spelled it.
+    /// The JSON text, exactly as the node printed it.
     pub text: String,
     pub digest: u64,
     /// Messages that seem to be of one kind share this number.
@@ -43,7 +43,8 @@ impl Payload {
         self.text.parse().expect("it was parsed before")
     }
 
-    /// The name of its kind, or else its beginning; and its text without quotes.
+    /// The caption for a picture. The label is the name of the payload's kind, or else the start of its text.
+    /// The text is shown without quotes.
     pub fn caption(&self) -> Caption {
         let text = cut(&unquoted(&self.text), TEXT_CHARACTERS_MAX);
         let label = match kind_name(&self.value()) {
@@ -65,8 +66,9 @@ impl Payload {
         self.kind == saved.kind && has_fields(self.value(), saved.value())
     }
 
-    /// How unlike `other` it is, if both are of one kind: first by what is no number, then by the numbers.
-    /// When a step is left out, later messages often change in nothing but their epochs and indexes.
+    /// The distance to `other`, or `None` if their kinds differ. It compares first the length of the text
+    /// without digits, and then the numbers. When a step is removed, later messages often change only in
+    /// their epochs and indexes.
     pub fn distance(&self, other: &Payload) -> Option<(usize, u64)> {
         if self.kind != other.kind {
             return None;
@@ -105,13 +107,13 @@ fn differences(one: &Value, other: &Value) -> usize {
     }
 }
 
-/// `{"type": NAME}`, or `[NAME, ...]`.
+/// The `NAME` in `{"type": NAME}` or `[NAME, ...]`.
 fn kind_name(value: &Value) -> Option<&Value> {
     let named = KIND_KEYS.iter().find_map(|key| value.get(key));
     named.or(value.get(0).filter(|first| first.is_string()))
 }
 
-/// Valid JSON for people: `{type: vote, epoch: 1}`. The keys keep the node's order.
+/// Formats valid JSON for people, as in `{type: vote, epoch: 1}`. The keys keep the node's order.
 fn unquoted(text: &str) -> String {
     let inner = || Vec::from_iter(parts(text).into_iter().map(unquoted));
     match text.as_bytes()[0] {

@@ -1,4 +1,4 @@
-//! What to search or replay, and the way from there to a verdict.
+//! The settings of a search or a replay, and the functions that run it and return a verdict.
 
 use super::finding::Finding;
 use super::offers::{Offers, Setup};
@@ -13,16 +13,16 @@ use serde_json::{Map, Value};
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// What to search.
+/// The settings of a search.
 #[derive(Clone)]
 pub struct Plan {
-    /// Decides every step.
+    /// The seed, which determines every step.
     pub seed: u64,
-    /// The share of the rounds.
+    /// The shard of the rounds that this search runs.
     pub shard: Shard,
     /// No walk begins after this time.
     pub time: Duration,
-    /// No walk begins after so many steps.
+    /// No walk begins after the search has taken this many steps.
     pub steps: usize,
     /// The guarantees that are not checked.
     pub without: Vec<Guarantee>,

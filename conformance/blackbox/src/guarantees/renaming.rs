@@ -1,8 +1,9 @@
-//! Takes the steps of a finding under other names.
+//! Replays a finding on a node that may have renamed its messages, timers or actions.
 //!
-//! A fix makes steps of a finding impossible, and so does the renaming of a message, a timer or an action. The skipped steps do not
-//! always tell the two apart, since a node may exchange two names. So such a replay is repeated, and this time each saved name stands
-//! for whichever name fits where it is first used. Any path is a fair test, so a wrong guess can only miss the bug.
+//! Both a fix and a renaming make steps of a finding impossible. The skipped steps do not always show which
+//! of the two has happened, since a node may swap two names. So such a replay is repeated, and this time each
+//! saved name stands for whichever name fits where it is first used. Any path is a valid test, so a wrong
+//! guess can only miss the bug.
 
 use super::action::Action;
 use super::world::World;
@@ -15,7 +16,7 @@ enum Name {
     Action(String),
 }
 
-/// Which of the node's names each saved one stands for. No two stand for the same.
+/// Maps each saved name to one of the node's current names. No two saved names map to the same one.
 #[derive(Default)]
 pub struct Renaming(BTreeMap<Name, Name>);
 

@@ -9,13 +9,15 @@ use katakv_model_search::mix::rng::Rng;
 use serde_json::{Map, Value};
 use std::collections::{HashMap, HashSet};
 
-/// How much more a limit counts that the node has declared. The node may ignore the others.
+/// The weight of a limit that the node has declared. Other limits have the weight 1, since the node may
+/// ignore them.
 const DECLARED_WEIGHT: usize = 8;
 
-/// Values count as equally tried while their steps are the same multiple of this.
+/// Two values count as equally tried if their steps round up to the same multiple of this.
 const STEPS_UNIT: usize = 12_000;
 
-/// The place of a limit, and that of a value in its list. A value that is listed twice gets twice the steps.
+/// The index of a limit, and the index of one of its values. A value that is listed twice gets twice the
+/// steps.
 type Choice = (usize, usize);
 
 struct Limit {
@@ -26,10 +28,10 @@ struct Limit {
 
 pub struct Settings {
     limits: Vec<Limit>,
-    /// The steps that each offered number of replicas has had, and that number.
+    /// For each offered cluster size: the steps spent on it, and the size.
     sizes: Vec<(usize, u8)>,
     steps: HashMap<Choice, usize>,
-    /// The choices that a round has had together.
+    /// The pairs of choices that have occurred together in a round.
     pairs: HashSet<[Choice; 2]>,
 }
 
@@ -56,7 +58,7 @@ impl Settings {
         for (place, limit) in self.limits.iter().enumerate() {
             let count = limit.values.len();
             let choices = (0..count).map(|offset| (place, (setting[place].1 + offset) % count));
-            let most_due = choices.min_by_key(|choice| self.wear(*choice, &setting));
+            let most_due = choices.min_by_key(|choice| self.coverage(*choice, &setting));
             setting[place] = most_due.expect("the offers are checked");
         }
         for one in &setting {
@@ -70,15 +72,16 @@ impl Settings {
         setting.into_iter().map(named).collect()
     }
 
-    /// The number of replicas for a round of so many `steps`.
+    /// Chooses the number of replicas for a round of this many `steps`.
     pub fn next_size(&mut self, steps: usize) -> u8 {
         let (had, size) = self.sizes.iter_mut().min().expect("the offers are checked");
         *had += steps;
         *size
     }
 
-    /// How much `choice` was tried: by itself, and then together with the other choices of `setting`.
-    fn wear(&self, choice: Choice, setting: &[Choice]) -> (usize, usize) {
+    /// How much `choice` has been tried: first by itself, and then together with the other choices of
+    /// `setting`.
+    fn coverage(&self, choice: Choice, setting: &[Choice]) -> (usize, usize) {
         let steps = self.steps.get(&choice).copied().unwrap_or(0);
         let is_old_pair = |other: &&Choice| other.0 != choice.0 && self.pairs.contains(&[choice, **other]);
         let old_pairs = setting.iter().filter(is_old_pair);

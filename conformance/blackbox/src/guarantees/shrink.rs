@@ -1,4 +1,4 @@
-//! A shorter and plainer path to a violation of the same kind.
+//! Shrinks a path to a shorter and simpler one that ends in a violation of the same kind.
 
 use super::action::Action;
 use super::budget::{Budget, INPUTS_MIN, TIME_MIN};
@@ -28,8 +28,8 @@ const TRIES: usize = 8;
 /// Once the node has hung, an answer that takes longer counts as a hang.
 const HANG: Duration = Duration::from_millis(300);
 
-/// So many steps in a row are left out at most, at every place. A round trip with its syncs has about that
-/// many.
+/// The most consecutive steps that `leave_out_runs` removes at once. A round trip with its syncs has about
+/// this many.
 const RUN_MAX: usize = 6;
 
 struct Shrinker<'a> {
@@ -41,8 +41,8 @@ struct Shrinker<'a> {
     inputs_max: usize,
 }
 
-/// `path` leads to a violation of this `kind`. The attempts have this `time_limit`, so the result needs a
-/// replay with all of it.
+/// Shrinks `path`, which leads to a violation of this `kind`. The attempts use this `time_limit`, so the
+/// caller must replay the result with the full one.
 pub fn shrink(
     nodes: &mut Nodes,
     plan: &Plan,
@@ -102,7 +102,7 @@ impl Shrinker<'_> {
             || budget.hung / TIMEOUTS_MAX >= self.nodes.program.timeout
     }
 
-    /// Keeps `steps` as the best ones, if they lead to the violation.
+    /// Makes `steps` the best path if they lead to the violation, and returns whether they do.
     fn attempt(&mut self, steps: Vec<Action>) -> bool {
         !self.is_over() && self.replay(steps)
     }
@@ -140,7 +140,7 @@ impl Shrinker<'_> {
         };
     }
 
-    /// A lack of progress may not need the fault that lasts.
+    /// Tries the path without its lasting fault, which a lack of progress may not need.
     fn end_all_faults(&mut self) {
         let lasting = self.best.lasting.take();
         if lasting.is_some() && !self.attempt(self.best.steps.clone()) {
@@ -148,7 +148,8 @@ impl Shrinker<'_> {
         }
     }
 
-    /// `fewer_steps` tries pieces only at multiples of their size.
+    /// Tries to remove short runs of steps at every offset. `fewer_steps` tries only offsets that are
+    /// multiples of the run's length.
     fn leave_out_runs(&mut self) {
         for length in (2..=RUN_MAX).rev() {
             let mut first = 0;
@@ -177,7 +178,7 @@ impl Shrinker<'_> {
         }
     }
 
-    /// The values become v1, v2 and so on.
+    /// Renumbers the writes, so that their values are v1, v2 and so on.
     fn renumber_writes(&mut self) {
         let mut steps = self.best.steps.clone();
         let writes = steps.iter_mut().flat_map(|step| match step {
@@ -191,8 +192,8 @@ impl Shrinker<'_> {
     }
 }
 
-/// What could stand at `place` and says less: one write fewer, one key in place of all, a crash that keeps
-/// nothing.
+/// Simpler replacements for the step at `place`: one write fewer, a read of one key instead of all, or a
+/// crash that keeps no unsynced record.
 fn plainer(steps: &[Action], place: usize) -> Vec<Action> {
     let node = steps[place].node();
     match &steps[place] {

@@ -27,11 +27,11 @@ const ROWS: [&str; 5] = [
     "disk: last synced",
 ];
 
-/// So many steps of a recovery are told, and so many messages in flight.
+/// How many steps of a recovery are shown, and how many messages in flight.
 const RECOVERY_STEPS_MAX: usize = 30;
 const IN_FLIGHT_MAX: usize = 12;
 
-/// So many lines of a node's stderr are shown for each step.
+/// The most lines of a node's stderr that are shown for one step.
 const LOG_LINES_MAX: usize = 20;
 
 /// A path so far: its steps in words, and the state after them.
@@ -44,7 +44,7 @@ pub struct Story {
 }
 
 impl Story {
-    /// The start of `path`.
+    /// The story of `path` before its first step.
     pub fn begin(nodes: &mut Nodes, offers: &Offers, path: &Path) -> Story {
         let mut world = path.world(offers);
         let violation = world.start(nodes).err();
@@ -62,7 +62,7 @@ impl Story {
         }
     }
 
-    /// All of `path`, up to a violation.
+    /// The story of the whole `path`, up to its first violation.
     pub fn of(nodes: &mut Nodes, offers: &Offers, path: &Path) -> Story {
         let mut story = Story::begin(nodes, offers, path);
         for step in &path.steps {
@@ -85,7 +85,8 @@ impl Story {
         self.steps.push(Arc::new(step));
     }
 
-    /// Ends the faults. The first steps after that are told, and one more stands for all the others.
+    /// Ends the faults and runs the recovery. Its first steps are shown, and one more step summarises the
+    /// rest.
     pub fn recover(&mut self, nodes: &mut Nodes, level: Level, lasting: Option<Fault>) {
         if self.violation.is_some() {
             return;
@@ -117,7 +118,7 @@ impl Story {
         diagram::of_opaque(title, about, &ROWS, &steps)
     }
 
-    /// The steps as lines, each with what shows of it from outside.
+    /// The steps as lines of text, each followed by its observable results.
     pub fn lines(&self) -> String {
         let at_start = self.steps[0].marks.iter();
         let mut text = String::from_iter(at_start.map(|line| format!("        {line}\n")));
@@ -160,7 +161,7 @@ fn step(before: &World, action: &Action, after: &World, violation: Option<&Viola
     let answer = new.answer().filter(|_| has_answered);
     let crashes = matches!(action, Action::Crash { .. });
     let lost = if crashes { &old.disk[new.synced..] } else { &[] };
-    // The checker forgets a get when it is answered, so this one is shown the requests alone.
+    // The checker forgets a get once it is answered. So use a copy that sees only the requests.
     let mut asked = before.checker.clone();
     let label = match action {
         Action::Put { writes, .. } => {
@@ -190,7 +191,7 @@ fn step(before: &World, action: &Action, after: &World, violation: Option<&Viola
             text: description.clone(),
         }),
         description,
-        replies: replies.map(|reply| told(&asked, reply)).collect(),
+        replies: replies.map(|reply| reply_caption(&asked, reply)).collect(),
         crashes,
         synced: records(&old.disk[old.synced..new.synced]).map(record).collect(),
         lost: records(lost).map(record).collect(),
@@ -219,7 +220,7 @@ fn logged(world: &World, node: u8) -> Vec<String> {
     omitted.into_iter().chain(last).map(told).collect()
 }
 
-/// The messages from the number `first` on.
+/// The messages in the network whose number is `first` or higher.
 fn sends(world: &World, first: usize) -> Vec<([NodeId; 2], Caption)> {
     let new = world.network.iter().filter(|letter| letter.number >= first);
     new.map(|letter| ([letter.from, letter.to].map(NodeId), letter.message.caption()))
@@ -230,7 +231,7 @@ fn record(record: &Payload) -> String {
     record.caption().text
 }
 
-fn told(asked: &Checker, reply: &Reply) -> Caption {
+fn reply_caption(asked: &Checker, reply: &Reply) -> Caption {
     let outcome = json(&reply.outcome).replace('"', "");
     let label = match (reply.outcome, reply.at) {
         (Outcome::Value, Some(at)) => format!("{} at {at}", reply.value.as_deref().unwrap_or("none")),
@@ -250,7 +251,7 @@ fn told(asked: &Checker, reply: &Reply) -> Caption {
     }
 }
 
-/// All that is shown of a state.
+/// The parts of a displayed step that describe the state `world`.
 fn state(world: &World, violation: Option<&Violation>) -> OpaqueStep {
     let texts = |answers| joined(records(answers).map(record), "\n");
     let cells = Vec::from_iter(world.nodes().map(|node| {
@@ -281,7 +282,7 @@ fn state(world: &World, violation: Option<&Violation>) -> OpaqueStep {
             .into_iter()
             .chain(latest.iter().map(|letter| letter.delivery().to_string()))
             .collect(),
-        clients: acknowledged.map(|fate| fate.told()).collect(),
+        clients: acknowledged.map(|fate| fate.describe()).collect(),
         violation: violation.map(sentence),
         ..OpaqueStep::default()
     }

@@ -1,5 +1,5 @@
-//! What was searched and what was found, for people and for programs. A search sees a sample, so no
-//! guarantee ever "holds".
+//! Reports what was searched and what was found, as text and as JSON. A search sees only a sample, so the
+//! report never says that a guarantee "holds".
 
 use super::finding::{Finding, REPLAYS, file_stem};
 use super::offers::{Links, Offers, Reads};
@@ -24,7 +24,7 @@ pub struct Verdict {
     pub(super) offers: Offers,
     pub(super) effort: Effort,
     pub(super) replayed: Option<PathBuf>,
-    /// In the order in which they were found.
+    /// The findings, in the order in which they were found.
     pub findings: Vec<Finding>,
 }
 
@@ -33,7 +33,7 @@ pub struct Verdict {
 pub struct Effort {
     pub seed: u64,
     pub without: Vec<Guarantee>,
-    /// Without the time for shrinking.
+    /// The duration of the search, without the time for shrinking.
     pub time: Duration,
     /// Whether a finding has ended the search.
     pub is_cut_short: bool,
@@ -46,7 +46,7 @@ pub struct Effort {
     /// How many walks and branches were dropped because the node answered differently while it was being
     /// restored to their starting state.
     pub diverged: usize,
-    /// How often a leader has said other `members` than before.
+    /// How often a leader has reported different `members` than before.
     pub changes: usize,
     /// How often each scenario was played to its end, and how often it has reached its goal.
     pub scenarios: BTreeMap<Scenario, (usize, usize)>,
@@ -58,14 +58,15 @@ pub struct Effort {
     pub replayed: Option<(usize, usize)>,
     /// The steps that a replay could not take in any form.
     pub skipped: Vec<String>,
-    /// The first of those whose message or timer the node now seems to call otherwise. The replay has then not tried the finding.
+    /// The first saved step whose message or timer the node seems to have renamed. If there is one, the
+    /// replay has not tested the finding.
     pub renamed: Option<String>,
     /// How well the finding replayed when it was saved.
     pub saved_replays: Option<Replays>,
 }
 
 impl Effort {
-    /// Counts what the checker of `world` has done since the last time.
+    /// Adds the counts that `world` and its checker have gathered since the last call, and resets them.
     pub fn collect(&mut self, world: &mut World) {
         self.changes += std::mem::take(&mut world.changes);
         self.depth = self.depth.max(world.steps);
@@ -110,7 +111,7 @@ impl Verdict {
             .filter(|guarantee| self.offers.lists(*guarantee))
     }
 
-    /// The findings that break `guarantee`. Without one, those in which the node fails to answer.
+    /// The findings that break `guarantee`. For `None`, the findings in which the node fails to answer.
     fn failures(&self, guarantee: Option<Guarantee>) -> impl Iterator<Item = &Finding> {
         self.findings
             .iter()
@@ -151,7 +152,7 @@ impl Verdict {
         }
     }
 
-    /// What the node does not offer, apart from whole guarantees.
+    /// The features that the node does not offer, apart from whole guarantees.
     fn not_offered(&self) -> Vec<String> {
         let levels = Level::ALL
             .into_iter()
@@ -261,8 +262,8 @@ impl Verdict {
         }
     }
 
-    /// Saves the findings in `dir`. Returns all of the verdict as text, and as JSON. A finding is told even
-    /// if it cannot be saved.
+    /// Saves the findings in `dir`, and returns the whole verdict as text and as JSON. A finding is reported
+    /// even if it cannot be saved.
     pub fn tell(&self, dir: &Path) -> (String, Value) {
         let mut text = String::new();
         let mut json = self.json();
@@ -361,7 +362,7 @@ impl Verdict {
         })
     }
 
-    /// A test for each guarantee, and one for the lines.
+    /// The verdict as test cases: one for each guarantee, and one for whether the node answers every input.
     pub fn cases(&self) -> Vec<Case> {
         let case = |guarantee: Option<Guarantee>, standing, words: String| {
             let (verdict, text) = match standing {

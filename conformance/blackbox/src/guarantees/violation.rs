@@ -33,7 +33,7 @@ impl Guarantee {
         Guarantee::Linearizable,
     ];
 
-    /// Its name on the command line.
+    /// The guarantee's name on the command line.
     pub(super) fn name(self) -> &'static str {
         [
             "one-leader",
@@ -62,15 +62,16 @@ pub enum Kind {
     Breaks(Guarantee),
     Exits,
     Hangs,
-    /// The node prints what is no answer.
+    /// The node prints a line that is not a valid answer.
     Garbles,
     NotDeterministic,
     CannotStart,
     /// The user has overridden one of the node's declared features with an invalid value, by `--offer`.
     InvalidOffer,
-    /// The budget has ended. This is never a finding.
+    /// The budget has run out. This is never a finding.
     Interrupted,
-    /// The budget has ended a long wait for progress. Only a full wait can tell a stalled node from a slow one.
+    /// The budget has run out during a long wait for progress. Only a full wait can distinguish a stalled
+    /// node from a slow one.
     Undecided,
 }
 
@@ -118,8 +119,8 @@ impl Violation {
         }
     }
 
-    /// Whether both are taken for one finding: they break the same guarantee, or the node fails with the
-    /// same words, whatever the numbers in them.
+    /// Whether both violations count as the same finding: they break the same guarantee, or the node fails
+    /// with the same message, apart from numbers.
     pub fn is_like(&self, other: &Violation) -> bool {
         self.kind == other.kind && self.symptom() == other.symptom()
     }

@@ -27,14 +27,14 @@ pub struct World {
     /// The first members, and then the replicas that have joined.
     pub replicas: Vec<Replica>,
     pub connections: Connections,
-    /// Oldest first. Links that duplicate keep what they have delivered.
+    /// The messages in flight, oldest first. If links duplicate messages, delivered ones stay here too.
     pub network: Vec<Letter>,
     pub checker: Checker,
     /// How many messages were sent.
     pub sent: usize,
     /// How many steps were taken.
     pub steps: usize,
-    /// How often a leader has said other `members`, since the search has last collected this.
+    /// How often a leader has reported different `members`, since the search last collected this count.
     pub changes: usize,
     /// Every input to a replica so far, with its answer.
     history: Vec<Arc<Exchange>>,
@@ -44,28 +44,28 @@ pub struct World {
 
 #[derive(Clone, Default)]
 pub struct Replica {
-    /// Its last exchange. Only a replica that has failed to start has none.
+    /// The replica's last exchange. Only a replica that has failed to start has none.
     pub last: Option<Arc<Exchange>>,
     /// The answers that have records, each with what the replica had heard by then.
     pub disk: Vec<(Arc<Exchange>, Heard)>,
-    /// How many of those are durable.
+    /// How many of the answers in `disk` are durable.
     pub synced: usize,
     /// The timers that run, each with the step that has started it.
     pub timers: BTreeMap<String, usize>,
     heard: Heard,
 }
 
-/// A message on its way.
+/// A message in flight.
 #[derive(Clone)]
 pub struct Letter {
-    /// Its place among all that were sent.
+    /// The message's index among all messages sent on this path.
     pub number: usize,
     pub from: u8,
     pub to: u8,
     pub message: Arc<Payload>,
     pub position: Position,
     pub is_delivered: bool,
-    /// Whether a walk has given up on it. It may still arrive late.
+    /// Whether a walk has set the message aside, as if it were lost. It may still arrive late.
     pub is_aside: bool,
     heard: Heard,
 }
@@ -100,12 +100,13 @@ impl Replica {
     }
 }
 
-/// The records of these answers of a disk.
+/// The records in `answers`, which are a part of a replica's disk.
 pub fn records(answers: &[(Arc<Exchange>, Heard)]) -> impl Iterator<Item = &Payload> {
     answers.iter().flat_map(|(exchange, _)| &exchange.answer.records)
 }
 
-/// What the program declares at its first start, with the offers that the user has `replaced`.
+/// Returns the offers that the program declares at its first start, with the user's overrides from
+/// `replaced`.
 pub fn ask_for_offers(nodes: &mut Nodes, replaced: &Map<String, Value>) -> Result<Offers, Violation> {
     let setup = Setup::plain(&Offers::default(), &[]);
     let exchange = nodes.ask(0, None, &start_fields(&setup, 0, &[], &mut BTreeSet::new()))?;
@@ -137,7 +138,7 @@ fn start_fields(
         r#","joins":true"#
     };
     let limits = json(&setup.limits);
-    // Every language has exact integers of 31 bits.
+    // Use 31 bits, which every language can represent exactly.
     let draw = |attempt: u64| {
         mix([
             u64::from(setup.seed) + (attempt << 32),
@@ -155,7 +156,7 @@ fn start_fields(
 }
 
 impl World {
-    /// No replica has started yet.
+    /// A world in which no replica has started yet.
     pub fn new(setup: Arc<Setup>) -> World {
         World {
             checker: Checker::new(&setup),
@@ -191,7 +192,8 @@ impl World {
         ((usize::from(node) + distance) % self.replicas.len()) as u8
     }
 
-    /// A number of steps or messages that suits three replicas, in proportion to the followers here.
+    /// Scales a `count` of steps or messages that suits three replicas, in proportion to the number of
+    /// followers.
     pub fn scaled(&self, count: usize) -> usize {
         count * (self.replicas.len() - 1) / 2
     }
@@ -200,7 +202,7 @@ impl World {
         &self.replicas[usize::from(node)]
     }
 
-    /// The deliveries of what `senders` have on its way to `to`, oldest first.
+    /// The steps that deliver the messages in flight from `senders` to `to`, oldest first.
     pub fn due(&self, senders: &[u8], to: u8) -> Vec<Action> {
         let waiting = self
             .network
@@ -216,21 +218,21 @@ impl World {
         timers.map(|timer| Action::Timeout { node, timer }).collect()
     }
 
-    /// The place in the network of the oldest letter that `action` delivers.
+    /// The index in the network of the oldest message that `action` can deliver.
     pub fn place_of(&self, action: &Action) -> Option<usize> {
         self.network
             .iter()
             .position(|letter| letter.delivery() == *action && self.can_arrive(letter))
     }
 
-    /// Syncs until the disk of `node` is quiet. A node with blocking storage writes its next record only when
-    /// the one before it is durable.
+    /// Syncs until `node` has no unsynced records, at most `SYNCS_MAX` times. A node with blocking storage
+    /// writes its next record only when the previous one is durable.
     pub fn flush(&mut self, nodes: &mut Nodes, node: u8, taken: &mut Vec<Action>) -> Result<(), Violation> {
         let answers = usize::MAX;
         self.take_closest(nodes, &vec![Action::Sync { node, answers }; SYNCS_MAX], taken)
     }
 
-    /// Takes a step that is possible.
+    /// Takes `action`, which must be possible.
     pub fn take(&mut self, nodes: &mut Nodes, action: &Action) -> Result<(), Violation> {
         if let Action::Deliver { .. } = action {
             let letter = self.pick_up(self.place_of(action).expect("the step is possible"));
@@ -284,7 +286,7 @@ impl World {
         self.ask(nodes, node, &fields)
     }
 
-    /// Delivers a letter that has left the network.
+    /// Delivers a message that the caller has taken from the network.
     pub fn deliver(&mut self, nodes: &mut Nodes, letter: &Letter) -> Result<(), Violation> {
         nodes.budget.step()?;
         self.steps += 1;
@@ -303,7 +305,7 @@ impl World {
         match self.setup.offers.links {
             Links::Duplicating => self.network[place].is_delivered = true,
             Links::Unordered => drop(self.network.remove(place)),
-            // The connection has broken, and lost what was sent before.
+            // Drop the earlier messages on this link, as if the connection had broken.
             Links::Ordered | Links::Connections => self.network.retain(|other| {
                 (other.from, other.to) != (letter.from, letter.to) || other.number > letter.number
             }),
@@ -329,7 +331,7 @@ impl World {
         Violation { history, ..violation }
     }
 
-    /// Gives `node` an input, does what it answers, and checks that.
+    /// Gives `node` an input, carries out its answer, and checks that answer.
     fn ask(&mut self, nodes: &mut Nodes, node: u8, fields: &str) -> Result<(), Violation> {
         nodes
             .ask(node, self.replica(node).last.as_deref(), fields)

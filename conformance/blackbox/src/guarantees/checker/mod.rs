@@ -1,4 +1,4 @@
-//! What clients were told, and whether that fits together.
+//! Records the replies to clients, and checks that they are consistent with each other.
 //!
 //! The checker assumes one thing about a design: it puts the writes into one order. `at` is a position in
 //! that order, and a read shows the final state at its position. Several writes may share an index, and the
@@ -18,11 +18,11 @@ use reads::{Get, Shown};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The ids of gets follow those of puts.
+/// The id of the first get. Puts have lower ids.
 const FIRST_GET: u64 = 100_000;
 
-/// A vector clock of puts. For each replica: the step of the latest put there of which news can have arrived,
-/// by any chain of messages.
+/// A vector clock of puts. For each replica, it holds the step of that replica's latest put that can have
+/// become known through any chain of messages.
 pub type Heard = [usize; REPLICAS_MAX];
 
 pub enum BadAnswer {
@@ -36,9 +36,10 @@ pub struct Checker {
     setup: Arc<Setup>,
     /// The replica that has said that it leads, for each epoch.
     pub leaders: BTreeMap<u64, u8>,
-    /// Whether nobody has asked for other members yet. Afterwards any set of replicas may be a quorum.
+    /// Whether the checker knows the members. False once a membership change has been requested, because any
+    /// set of replicas may then be a quorum.
     pub knows_members: bool,
-    /// The first members that no request has left out. Every configuration so far contains them.
+    /// The initial members that no membership request has removed. Every configuration so far contains them.
     pub permanent_members: BTreeSet<u8>,
     /// Which replicas have led or have had a timeout.
     rivals: [bool; REPLICAS_MAX],
@@ -62,26 +63,26 @@ pub struct Checker {
 #[derive(Clone)]
 pub struct Fate {
     pub write: Write,
-    /// Where and in which step it was asked for.
+    /// The replica that received the write, and the step in which it did.
     received: (u8, usize),
-    /// Who has acknowledged it, and at which position.
+    /// The replica that has acknowledged the write, and the position that it reported.
     pub acknowledged: Option<(u8, EntryId)>,
-    /// The reads at the lowest and at the highest index that have shown it.
+    /// The reads at the lowest and at the highest index that have returned the write's value.
     shown: Option<[Shown; 2]>,
-    /// Who has said that it is lost.
+    /// The replica that has reported the write as lost.
     lost: Option<u8>,
-    /// Whether its session has got a value or LOST from any replica.
+    /// Whether the write's session has got a value or `LOST` from any replica.
     is_answered: bool,
 }
 
 /// What reads have shown of one replica.
 #[derive(Clone, Default)]
 pub struct View {
-    /// The position of its last read.
+    /// The position of the replica's last read.
     pub at: Option<EntryId>,
-    /// The latest write that it has shown.
+    /// The latest write whose value the replica has returned.
     pub latest_write: u16,
-    /// The lowest position for which it has answered `not_caught_up` since it was last asked.
+    /// The lowest position for which the replica has answered `not_caught_up` since clients last read there.
     pub behind: Option<EntryId>,
 }
 
@@ -113,7 +114,7 @@ impl Checker {
         self.writes.values().any(|fate| fate.acknowledged.is_some())
     }
 
-    /// From now on a failover to `node` cannot be ruled out.
+    /// Notes that a failover to `node` is possible from now on.
     pub fn may_take_over(&mut self, node: u8) {
         self.rivals[usize::from(node)] = true;
     }
@@ -131,7 +132,8 @@ impl Checker {
             };
             self.writes.insert(write.id, fate);
             let Write { id, key, level } = write;
-            let (key, level) = (json(key), level.name());
+            let key = json(key);
+            let level = level.name();
             format!(r#"{{"type":"put","id":{id},"key":{key},"value":"v{id}","level":"{level}"}}"#)
         };
         joined(writes.iter().map(request), ",")
@@ -143,7 +145,7 @@ impl Checker {
         if let Some(epoch) = answer.leads {
             self.leads(node, epoch)?;
         }
-        // Values come first: they tell a write that is gone from a false LOST.
+        // Check values before `LOST`. They distinguish a write that is really gone from a false `LOST`.
         let is_lost = |reply: &&Reply| reply.outcome == Outcome::Lost;
         let others = answer.replies.iter().filter(|reply| !is_lost(reply));
         for reply in others.chain(answer.replies.iter().filter(is_lost)) {
@@ -162,7 +164,7 @@ impl Checker {
             .filter(|id| self.writes.contains_key(id))
     }
 
-    /// An error, unless `guarantee` is left out.
+    /// Reports a violation of `guarantee` as an error, unless that guarantee is not checked.
     fn broken(&self, guarantee: Guarantee, why: String) -> Result<(), BadAnswer> {
         if self.setup.without.contains(&guarantee) {
             return Ok(());
@@ -210,9 +212,10 @@ impl Checker {
         self.check_key(&fate.write.key)
     }
 
-    /// A disk can have a write only in a record that was written after news of the write had arrived. That
-    /// needs no look into messages or records, and it shows an early acknowledgement without waiting for the
-    /// faults that would lose the write.
+    /// Checks that enough disks can hold an acknowledged write. A disk can hold it only in a record that the
+    /// replica wrote after it could have heard of the write. This check does not look into messages or
+    /// records, and it finds an early acknowledgement without waiting for the faults that would lose the
+    /// write.
     fn check_disks(&self, fate: &Fate, durable: &[Heard]) -> Result<(), BadAnswer> {
         let (receiver, step) = fate.received;
         let may_have_it = |node: &usize| durable[*node][usize::from(receiver)] >= step;
@@ -239,12 +242,12 @@ impl Checker {
         let needed = ["one disk", "two disks", "three disks", "four disks", "five disks"][needed - 1];
         self.broken(
             Guarantee::Durability,
-            format!("{}, which means {needed}. But {found}", fate.told()),
+            format!("{}, which means {needed}. But {found}", fate.describe()),
         )
     }
 
-    /// Without reads, a loss shows only when another epoch acknowledges the same index. One epoch may: that
-    /// is a batch.
+    /// Checks that no other epoch has acknowledged a write at the same index. For a node without reads, only
+    /// this reveals a lost write. Writes of one epoch may share an index, as a batch.
     fn check_position(&self, fate: &Fate) -> Result<(), BadAnswer> {
         let firm_at = |fate: &Fate| {
             fate.acknowledged
@@ -258,8 +261,8 @@ impl Checker {
             Some(other) => {
                 let why = format!(
                     "{}, and {}. One of them has replaced the other",
-                    other.told(),
-                    fate.told()
+                    other.describe(),
+                    fate.describe()
                 );
                 self.broken(Guarantee::Durability, why)
             }
@@ -267,7 +270,8 @@ impl Checker {
         }
     }
 
-    /// A write at level `leader` may be lost in a failover, until a read has shown it.
+    /// Whether the write is acknowledged and must never be lost. A write at level `leader` may be lost in a
+    /// failover, until a read has returned it.
     fn must_survive(&self, fate: &Fate) -> bool {
         let Some((node, _)) = fate.acknowledged else {
             return false;
@@ -281,8 +285,8 @@ impl Checker {
 }
 
 impl Fate {
-    /// What its client was told.
-    pub fn told(&self) -> String {
+    /// Describes the write's acknowledgement, or the lack of one, for a report.
+    pub fn describe(&self) -> String {
         match self.acknowledged {
             Some((node, at)) => format!("n{node} has acknowledged {} as {at}", self.write),
             None => format!("{} is not acknowledged", self.write),

@@ -1,4 +1,4 @@
-//! What reads show, and what sessions are told.
+//! Checks the replies to reads, including the guarantees of sessions.
 //!
 //! Each write has a value of its own. So along the order of writes, a key has each value for one stretch of
 //! indexes, and no value before the first.
@@ -12,14 +12,14 @@ use crate::printed::printable;
 use katakv_model_process::text::joined;
 use std::collections::BTreeSet;
 
-/// So many of the latest acknowledged writes have a session that reads, and so many of the oldest that no
-/// replica has answered.
+/// Limits the sessions that read at once. The sessions of this many of the latest acknowledged writes read,
+/// and so do this many of the oldest sessions that no replica has answered.
 const SESSIONS_MAX: usize = 3;
 
-/// What is read before anything is written.
+/// The key that clients read while nothing has been written.
 const FIRST_KEY: &str = "k0";
 
-/// Where a read was answered.
+/// The replica that answered a read, and the index at which it did.
 #[derive(Clone, Copy)]
 pub struct Shown {
     node: u8,
@@ -57,7 +57,7 @@ struct Version {
     write: Option<u16>,
     /// The key has this version from this index on, or from an earlier one.
     since: u64,
-    /// The reads at the lowest and at the highest index.
+    /// The reads at the lowest and at the highest index that have returned this version.
     shown: [Shown; 2],
 }
 
@@ -76,7 +76,7 @@ impl Version {
         })
     }
 
-    fn told(&self, read: Shown) -> String {
+    fn describe_read(&self, read: Shown) -> String {
         format!(
             "n{} shows {} at index {}",
             read.node,
@@ -127,8 +127,8 @@ impl Checker {
         joined(gets.into_iter().map(request), ",")
     }
 
-    /// Where reads are linearizable, even a new session must see the last write that any client was told of.
-    /// An acknowledgement at level `leader` guarantees no such thing.
+    /// The session for a new client's read of `key`. If reads are linearizable, even a new session must see
+    /// the last write that was reported to any client. An acknowledgement at level `leader` does not count.
     fn new_session(&self, key: &str) -> Session {
         if self.setup.offers.reads != Reads::Linearizable {
             return Session::New;
@@ -237,7 +237,7 @@ impl Checker {
         absent.into_iter().chain(of_key.filter_map(Version::of)).collect()
     }
 
-    /// Whether all that was said of `key` fits one order of writes.
+    /// Checks that all replies about `key` fit one order of writes.
     pub(super) fn check_key(&self, key: &str) -> Result<(), BadAnswer> {
         let versions = self.versions(key);
         for fate in self.writes.values().filter(|fate| fate.write.key == key) {
@@ -252,8 +252,8 @@ impl Checker {
             if let Some(older) = versions.iter().find(outlasts_it) {
                 let why = format!(
                     "{}. But for that key, {}",
-                    fate.told(),
-                    older.told(older.shown[1])
+                    fate.describe(),
+                    older.describe_read(older.shown[1])
                 );
                 self.broken(Guarantee::Durability, why)?;
             }
@@ -267,8 +267,8 @@ impl Checker {
                 if newer.shown[0].index <= older.shown[1].index {
                     let why = format!(
                         "For the key {key}, {}, but {}",
-                        newer.told(newer.shown[0]),
-                        older.told(older.shown[1])
+                        newer.describe_read(newer.shown[0]),
+                        older.describe_read(older.shown[1])
                     );
                     self.broken(Guarantee::Agreement, why)?;
                 }
@@ -277,7 +277,7 @@ impl Checker {
         Ok(())
     }
 
-    /// The session must not get a version from before what it has seen.
+    /// Checks that a read does not return a version older than what its session has seen.
     fn check_session(&mut self, get: &Get, found: Option<u16>, read: Shown) -> Result<(), BadAnswer> {
         let versions = self.versions(&get.key);
         let version = versions.iter().find(|version| version.write == found);
@@ -286,7 +286,7 @@ impl Checker {
             Session::New => return Ok(()),
             Session::After(id, index) => return self.check_freshness(id, index, version, read),
             Session::Wrote(id, at) => (found != Some(id) && version.since < at.index)
-                .then(|| format!("{}. Then that session reads the key", self.writes[&id].told())),
+                .then(|| format!("{}. Then that session reads the key", self.writes[&id].describe())),
             Session::Read(at) => {
                 let is_missed = |newer: &&Version| {
                     newer.write != found
@@ -298,7 +298,7 @@ impl Checker {
                     .find(is_missed)
                     .filter(|newer| newer.since > version.since);
                 newer.map(|newer| {
-                    let told = newer.told(newer.shown[0]);
+                    let told = newer.describe_read(newer.shown[0]);
                     format!(
                         "For the key {}, {told}. A session that has read at {at} reads the key",
                         get.key
@@ -309,15 +309,15 @@ impl Checker {
         self.checked[Guarantee::Sessions as usize] += 1;
         match missed {
             Some(missed) => {
-                let why = format!("{missed}, and {}, without LOST", version.told(read));
+                let why = format!("{missed}, and {}, without LOST", version.describe_read(read));
                 self.broken(Guarantee::Sessions, why)
             }
             None => Ok(()),
         }
     }
 
-    /// The get was sent when a client had been told of the write `id` at `index`, and has `found` this
-    /// version.
+    /// Checks that a linearizable read is not stale. The read returned the version `found`, and was sent
+    /// after a client had learned of the write `id` at `index`.
     fn check_freshness(
         &mut self,
         id: u16,
@@ -334,11 +334,14 @@ impl Checker {
             Some(version) => format!(
                 "For the key {}, {}",
                 fate.write.key,
-                version.told(version.shown[0])
+                version.describe_read(version.shown[0])
             ),
-            None => fate.told(),
+            None => fate.describe(),
         };
-        let why = format!("{told}. Then a client reads the key, and {}", found.told(read));
+        let why = format!(
+            "{told}. Then a client reads the key, and {}",
+            found.describe_read(read)
+        );
         self.broken(Guarantee::Linearizable, why)
     }
 
@@ -373,11 +376,11 @@ impl Checker {
         let Some(node) = fate.lost.filter(|_| self.must_survive(fate)) else {
             return Ok(());
         };
-        let said = format!("{}, and n{node} has said that it is LOST", fate.told());
+        let said = format!("{}, and n{node} has said that it is LOST", fate.describe());
         match Version::of(fate) {
             Some(version) => self.broken(
                 Guarantee::Sessions,
-                format!("{said}. But {}", version.told(version.shown[1])),
+                format!("{said}. But {}", version.describe_read(version.shown[1])),
             ),
             None => self.broken(
                 Guarantee::Durability,

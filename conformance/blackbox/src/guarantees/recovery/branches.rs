@@ -1,5 +1,5 @@
-//! What if a fault began right now, and lasted? These short recoveries do not check progress, but read
-//! what the replicas have kept.
+//! Short recoveries that test what would happen if a lasting fault began in the current state. They do not
+//! check progress, but read what the replicas have kept.
 
 use super::{Fault, Recovery, SHORT_TIME_LIMIT, STEPS_EACH, read_newest};
 use crate::guarantees::action::Action;
@@ -13,8 +13,8 @@ use std::collections::BTreeSet;
 /// How long the leader's side of a [`split`] gets, in beats. That side needs no election.
 const LED_TIME_LIMIT: f64 = 6.0;
 
-/// One replica goes `away`. Before that it gets what is on its way to it, and so acknowledges all that it
-/// can.
+/// Makes the replica `away` unreachable, and lets the others recover. The replica first receives the messages
+/// in flight to it, so that it acknowledges all that it can.
 pub fn fail_over(
     world: &mut World,
     nodes: &mut Nodes,
@@ -28,7 +28,7 @@ pub fn fail_over(
     recovery.heal()
 }
 
-/// Two `leaders` cannot reach each other, and both get writes. The other replicas must not follow both.
+/// Cuts the link between two `leaders`, and sends writes to both. The other replicas must not follow both.
 pub fn rival(
     world: &mut World,
     nodes: &mut Nodes,
@@ -39,7 +39,7 @@ pub fn rival(
     let mut recovery = Recovery::new(world, nodes, Some(Fault::Cut(leaders)), taken);
     recovery.steps_max = STEPS_EACH * SHORT_TIME_LIMIT as usize;
     recovery.fire_timers_of(leaders[0])?;
-    // Mostly nobody answers the earlier one.
+    // Usually no replica answers the earlier leader, and then there is nothing to test.
     let is_answer = |step: &Action| matches!(step, Action::Deliver { to, .. } if *to == leaders[0]);
     if !recovery.taken.iter().any(is_answer) {
         return Ok(());
@@ -52,8 +52,8 @@ pub fn rival(
     recovery.read()
 }
 
-/// The network splits, and the `leader` is asked to make its own `side` the members. If that side takes a
-/// write, the other one must not, even after its replicas have recovered their members from disk.
+/// Splits the network, and asks the `leader` to make its own `side` the members. If that side accepts a
+/// write, the other side must not, even after its replicas have recovered their members from disk.
 pub fn split(
     world: &mut World,
     nodes: &mut Nodes,
@@ -71,7 +71,7 @@ pub fn split(
         node: leader,
         members: side.clone(),
     }];
-    // A node may change one member at a time.
+    // Repeat the request, because a node may change only one member at a time.
     for _ in 0..3 {
         led.world.take_closest(led.nodes, &change, led.taken)?;
         led.fire_timers_of(leader)?;
@@ -92,7 +92,7 @@ pub fn split(
     Ok(())
 }
 
-/// Between two writes the cluster is asked for one more member, or for one fewer if no replica can join.
+/// Asks the cluster for one more member between two writes, or for one fewer if no replica can join.
 pub fn resize(world: &mut World, nodes: &mut Nodes, taken: &mut Vec<Action>) -> Result<(), Violation> {
     let level = world.setup.offers.weakest_level();
     Recovery::new(world, nodes, None, taken).run(level, SHORT_TIME_LIMIT)?;
@@ -111,8 +111,9 @@ pub fn resize(world: &mut World, nodes: &mut Nodes, taken: &mut Vec<Action>) -> 
     recovery.run(level, SHORT_TIME_LIMIT)
 }
 
-/// The `leader` is replaced without hearing of it, and its successor takes a write. Then clients read at the
-/// old leader, and it gets the replies that its followers have sent while they still followed it.
+/// Tries to provoke a stale read. The `leader` is replaced without learning of it, and its successor accepts
+/// a write. Then clients read at the old leader, and it receives the replies that its followers sent while
+/// they still followed it.
 pub fn read_at_deposed(
     world: &mut World,
     nodes: &mut Nodes,

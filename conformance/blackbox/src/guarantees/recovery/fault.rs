@@ -1,11 +1,11 @@
-//! The faults in spite of which a majority must make progress.
+//! The faults that must not prevent a majority from making progress.
 
 use crate::guarantees::offers::{Offers, Tolerance};
 use crate::guarantees::world::World;
 use crate::lines::Level;
 use serde::{Deserialize, Serialize};
 
-/// A fault that lasts when all others have ended.
+/// A fault that continues after all other faults have ended.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Fault {
@@ -52,7 +52,7 @@ impl Fault {
         self.is_tolerated(&world.setup.offers) && self.leaves_quorum(world)
     }
 
-    /// What follows "the faults end" in a sentence.
+    /// The clause that describes the `lasting` fault after the words "the faults end".
     pub fn exception(lasting: Option<Fault>) -> String {
         match lasting {
             None => String::new(),

@@ -1,9 +1,9 @@
-//! The faults end, and a new write must reach every replica.
+//! Checks progress: after the faults end, a new write must reach every replica.
 //!
-//! What was in flight is lost. From then on messages and syncs take no time, and a timer fires after one to
-//! two times its duration. Slow is not wrong: the time limit is generous, and all timers but the shortest grow with
-//! it. So a design that needs many quiet heartbeats in a row gets them, even if it starts elections without
-//! need.
+//! The messages in flight are lost. From then on messages and syncs take no time, and a timer fires after one
+//! to two times its duration. A slow node is not wrong, so the time limit is generous, and all timers but the
+//! shortest grow as time passes. A design that needs many undisturbed heartbeats in a row therefore gets
+//! them, even if it starts unnecessary elections.
 //!
 //! One [`Fault`] may last, which a majority has to tolerate. `branches` has short recoveries that do not
 //! check progress.
@@ -32,13 +32,13 @@ pub const TIME_LIMIT: f64 = 6000.0;
 /// The time limit where progress is not checked: long enough for an election and some reads.
 pub const SHORT_TIME_LIMIT: f64 = 80.0;
 
-/// After each so many beats, the longer timers have grown by their declared duration.
+/// In this many beats, each timer but the shortest grows by its declared duration.
 const GROWTH_BEATS: f64 = 400.0;
 
-/// How often messages go back and forth before the clock goes on. Some designs never fall silent.
+/// The most rounds of deliveries before the clock advances. Some designs never stop sending.
 const WAVES_MAX: usize = 16;
 
-/// The time limit also ends after so many steps for each of its beats, and for each step before the recovery.
+/// A recovery's limit of steps: this many for each beat of its time limit, and for each step before it.
 const STEPS_EACH: usize = 6;
 
 /// An interrupted wait is reported as undecided if it has taken more than this many times the steps of the
@@ -48,7 +48,7 @@ const SLOWDOWN_MAX: usize = 4;
 /// How often each replica is asked again for a key that no replica has answered.
 const READ_RETRIES: usize = 3;
 
-/// No walk writes this key, so no late write replaces the new one.
+/// The key that a recovery writes. No walk writes it, so no delayed write can overwrite the new value.
 const KEY: &str = "new";
 
 struct Recovery<'a> {
@@ -59,11 +59,11 @@ struct Recovery<'a> {
     lasting: Option<Fault>,
     taken: &'a mut Vec<Action>,
     rng: Rng,
-    /// The latest write before the faults have ended.
+    /// The id of the last write before the faults ended.
     earlier: u16,
     beat: f64,
     steps_max: usize,
-    /// In beats.
+    /// The time since the recovery began, in beats.
     now: f64,
     /// For each replica and timer: the step that has started it, and when it fires.
     deadlines: BTreeMap<(u8, String), (usize, f64)>,
@@ -144,14 +144,14 @@ impl<'a> Recovery<'a> {
         checker.unread = acknowledged.map(|fate| fate.write.key.clone()).collect();
         while self.now < time_limit && !self.is_over() {
             self.put(level)?;
-            // Clients come ever more seldom, so that what they cause does not keep the replicas from catching
+            // Clients write less and less often, so that their load does not keep the replicas from catching
             // up.
             let next_timer = self.next_timer().map_or(0.0, |(_, due)| due);
             let until = next_timer.max(self.now + (self.now / 4.0).max(2.0));
             self.wait(until, time_limit)?;
             if self.acknowledged().is_some() {
                 self.read()?;
-                if self.lack().is_none() {
+                if self.missing_progress().is_none() {
                     return self.retry_reads();
                 }
             }
@@ -161,10 +161,11 @@ impl<'a> Recovery<'a> {
 
     /// Says what the cluster has failed to do so far, if anything.
     fn stall(&self) -> Option<String> {
-        let (except, steps) = (Fault::exception(self.lasting), grouped(self.taken.len()));
+        let except = Fault::exception(self.lasting);
+        let steps = grouped(self.taken.len());
         Some(format!(
             "The faults have ended{except}, and {steps} steps later {}",
-            self.lack()?
+            self.missing_progress()?
         ))
     }
 
@@ -196,8 +197,9 @@ impl<'a> Recovery<'a> {
         Ok(())
     }
 
-    /// Lets time pass. Removed replicas run on and may depose every leader soon, so after a membership change
-    /// clients come as soon as there is a new one.
+    /// Advances the clock to `until`, and fires the timers that are due. After a membership change, returns
+    /// as soon as there is a new leader, so that clients can write. Removed replicas keep running, and may
+    /// soon depose every leader.
     fn wait(&mut self, until: f64, time_limit: f64) -> Result<(), Violation> {
         let leaders = |world: &World| world.nodes().filter(|node| seems_to_lead(world, *node)).count();
         let mut before = leaders(self.world);
@@ -235,7 +237,8 @@ impl<'a> Recovery<'a> {
         taken
     }
 
-    /// Asks one replica after the other, until one acknowledges. Those that say that they lead come first.
+    /// Sends a write to one replica after another, until one acknowledges it. Replicas that claim to lead
+    /// come first.
     fn put(&mut self, level: Level) -> Result<(), Violation> {
         let mut nodes = self.present.clone();
         nodes.sort_by_key(|node| std::cmp::Reverse(self.world.replica(*node).leads()));
@@ -282,7 +285,7 @@ impl<'a> Recovery<'a> {
         Ok(())
     }
 
-    /// Syncs and delivers, until nothing is left or the clock must go on.
+    /// Syncs records and delivers messages, until none are left or `WAVES_MAX` rounds have passed.
     fn settle(&mut self) -> Result<(), Violation> {
         for _ in 0..WAVES_MAX {
             while let Some(step) = self.world.reconnection(|node, peer| self.reaches(node, peer)) {
@@ -296,8 +299,8 @@ impl<'a> Recovery<'a> {
             }
             let mut wave = std::mem::take(&mut self.world.network);
             wave.retain(|letter| self.reaches(letter.from, letter.to));
-            // Where links may repeat a message, a second copy means nothing. Answered twice each time, it
-            // would swamp them.
+            // If links may duplicate messages, a second copy means nothing, so drop it. Otherwise each copy
+            // would be answered, and the copies would flood the links.
             if self.world.setup.offers.links == Links::Duplicating {
                 let mut known = HashSet::new();
                 wave.retain(|letter| known.insert((letter.from, letter.to, letter.message.digest)));
@@ -377,7 +380,7 @@ impl<'a> Recovery<'a> {
         ))
     }
 
-    /// The latest of the new writes that is acknowledged.
+    /// The id of the latest acknowledged write of this recovery.
     fn acknowledged(&self) -> Option<u16> {
         let new = self
             .world
@@ -390,8 +393,8 @@ impl<'a> Recovery<'a> {
         acknowledged.next().map(|(id, _)| *id)
     }
 
-    /// What has not happened yet.
-    fn lack(&self) -> Option<String> {
+    /// Describes the progress that is still missing, or returns `None` if the recovery is complete.
+    fn missing_progress(&self) -> Option<String> {
         let Some(id) = self.acknowledged() else {
             return Some("no replica has acknowledged a new write".to_owned());
         };
@@ -405,7 +408,7 @@ impl<'a> Recovery<'a> {
             .present
             .iter()
             .filter(is_member)
-            .map(|node| self.lack_at(*node));
+            .map(|node| self.missing_progress_at(*node));
         let lack = match self.world.setup.offers.reads {
             Reads::None => None,
             Reads::Session | Reads::Stale if members.is_some() => lacks.find_map(|lack| lack),
@@ -413,7 +416,7 @@ impl<'a> Recovery<'a> {
         };
         Some(format!(
             "{}. But {}",
-            self.world.checker.writes[&id].told(),
+            self.world.checker.writes[&id].describe(),
             lack?
         ))
     }
@@ -427,7 +430,7 @@ impl<'a> Recovery<'a> {
         self.world.replica(node).members().cloned()
     }
 
-    fn lack_at(&self, node: u8) -> Option<String> {
+    fn missing_progress_at(&self, node: u8) -> Option<String> {
         let view = &self.world.checker.views[usize::from(node)];
         let Some(at) = view.at else {
             return Some(format!(

@@ -21,7 +21,8 @@ impl Cuts {
             .all(|peer| peer == node || !self.connects(node, peer))
     }
 
-    /// What has waited on a cut link is mostly set aside. Otherwise it arrives now.
+    /// Repairs all links. The messages that waited on a cut link are usually set aside, and otherwise can
+    /// arrive now.
     pub fn mend(&mut self, world: &mut World, rng: &mut Rng) {
         let cuts = std::mem::take(self);
         if rng.below(4) > 0 {
@@ -29,8 +30,8 @@ impl Cuts {
         }
     }
 
-    /// Cuts `node` off. In a larger cluster it may take some peers along, but not the `spared` one. Now and
-    /// then that side still hears the other one.
+    /// Cuts `node` off. In a larger cluster, some peers other than `spared` may be cut off with it. Sometimes
+    /// the cut is one-way, so that the isolated side still hears the other one.
     pub fn isolate(&mut self, world: &World, node: u8, spared: u8, rng: &mut Rng) {
         let further = REPLICAS_MIN..world.nodes().end;
         let drawn = further.filter_map(|_| world.nodes().nth(rng.below(world.replicas.len() + 2)));

@@ -1,17 +1,19 @@
 //! Messages that arrive much later than all others, such as a reply to a replica's earlier leadership.
 //!
-//! A walk that gives up on a message only sets it aside. Of each kind on each link, the newest one stays.
+//! When a walk drops a message, it only sets the message aside. The newest such message of each kind on each
+//! link is kept.
 
 use super::Schedule;
 use super::situation::Moment;
 use crate::guarantees::world::{Letter, World};
 use std::collections::HashSet;
 
-/// Late messages follow one of so many elections, and one of so many other steps.
+/// On average, late messages arrive after one in this many elections, and after one in `AFTER_STEPS` other
+/// steps.
 const AFTER_ELECTIONS: usize = 2;
 const AFTER_STEPS: usize = 100;
 
-/// Sets aside the letters that are `chosen`, and loses those that they replace.
+/// Sets aside the messages that are `chosen`, and drops those that they supersede.
 pub(super) fn set_aside(world: &mut World, chosen: impl Fn(&Letter) -> bool) {
     for letter in &mut world.network {
         letter.is_aside |= chosen(letter);
@@ -23,7 +25,7 @@ pub(super) fn set_aside(world: &mut World, chosen: impl Fn(&Letter) -> bool) {
         .retain(|letter| !letter.is_aside || kept.contains(&letter.number));
 }
 
-/// The numbers of the newest letter of each kind on each link. `letters` come oldest first.
+/// The numbers of the newest message of each kind on each link. `letters` must be ordered oldest first.
 fn newest_of_each_kind<'a>(letters: impl DoubleEndedIterator<Item = &'a Letter>) -> HashSet<usize> {
     let mut seen = HashSet::new();
     let is_newest = |letter: &&Letter| seen.insert((letter.from, letter.to, letter.message.kind));
@@ -31,7 +33,8 @@ fn newest_of_each_kind<'a>(letters: impl DoubleEndedIterator<Item = &'a Letter>)
 }
 
 impl Schedule {
-    /// Now and then, `node` gets the messages that were set aside, and copies of those that it has got.
+    /// Occasionally plans to deliver to `node` the messages that were set aside, and duplicates of those that
+    /// it has received.
     pub(super) fn plan_late_messages(&mut self, world: &World, node: u8, moment: Option<Moment>) {
         let rarity = match moment {
             Some(Moment::Wins) => AFTER_ELECTIONS,

@@ -1,4 +1,4 @@
-//! Which members the search asks for.
+//! Chooses the membership changes that the search requests.
 
 use crate::guarantees::action::Action;
 use crate::guarantees::offers::{MEMBERS_MIN, REPLICAS_MAX};
@@ -6,8 +6,8 @@ use crate::guarantees::world::World;
 use katakv_model_search::mix::rng::Rng;
 use std::collections::BTreeSet;
 
-/// The steps that ask `node` for other members. These mostly differ from its own in one replica, which may
-/// have to start first.
+/// The steps that ask `node` for a membership change. The new members usually differ from its current ones in
+/// one replica, which may have to start first.
 pub fn change_members(world: &World, node: u8, rng: &mut Rng) -> Vec<Action> {
     let mut steps = Vec::new();
     let said = world

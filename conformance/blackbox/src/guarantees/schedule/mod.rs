@@ -1,14 +1,14 @@
 //! Chooses the steps of one walk, as `mix` does: each kind of fault, request and timer has a weight of its
 //! own, mostly far below that of a delivery, and links, disks and kinds of messages are held for a while.
 //!
-//! `mix` aims by the state of the replicas. Here that is unknown, so faults aim at [moments](Moment) that can
-//! be observed. And most elections of a free walk fail. So every second walk consists of [turns](Turn), in
-//! each of which one replica gets to lead.
+//! `mix` aims its faults by looking at the replicas' state. Here that state is unknown, so faults aim at
+//! observable [moments](Moment). Most elections in an unguided walk fail, so every second walk consists of
+//! [turns](Turn), in each of which one replica gets to lead.
 //!
 //! | file | what it holds |
 //! |---|---|
 //! | `weights` | the possible steps, and how likely each is |
-//! | `turns` | who gets to lead next, and what befalls the others |
+//! | `turns` | who gets to lead next, and which faults hit the others |
 //! | `cuts` | the links that deliver nothing for now |
 //! | `late` | the messages that arrive much later, or never |
 //! | `members` | the membership changes that a walk asks for |
@@ -35,10 +35,10 @@ use std::collections::VecDeque;
 use turns::Turn;
 use weights::Choice;
 
-/// So many messages are on their way. Then one is set aside for each new one.
+/// The most messages in flight. Beyond that, one message is set aside for each new one.
 const IN_FLIGHT_MAX: usize = 24;
 
-/// A timer without any effect may be a clock's tick. It fires so many times in a row at most.
+/// The most times in a row that a timer without effect is fired. Such a timer may be the tick of a clock.
 pub const TICKS_MAX: usize = 40;
 
 pub struct Schedule {
@@ -47,11 +47,11 @@ pub struct Schedule {
     /// Steps that are decided already.
     planned: VecDeque<Action>,
     pub cuts: Cuts,
-    /// A free walk has none.
+    /// The current turn. `None` if the walk does not consist of turns.
     turn: Option<Turn>,
-    /// A replica whose disk syncs nothing more, and the step in which it crashes for that at the latest.
+    /// A replica whose disk has stopped syncing, and the step by which it will crash.
     doomed: Option<(u8, u64)>,
-    /// The chance of a fault at a moment that invites one.
+    /// The probability of a fault at a [`Moment`] at which one is likely to do harm.
     spite: f64,
     /// The chance that a message is set aside.
     loss: f64,
@@ -71,7 +71,8 @@ pub struct Schedule {
 }
 
 impl Schedule {
-    /// For a walk that goes on from a step of `last` with these `cuts`, or begins at the start.
+    /// The schedule for a walk with these `cuts`. `last` is the replica that took the previous step, or
+    /// `None` if the walk begins in the initial state.
     pub fn new(mut rng: Rng, last: Option<u8>, cuts: Cuts, world: &mut World, habits: &Habits) -> Schedule {
         let mut schedule = Schedule {
             bias: Bias::new(&mut rng),
@@ -109,7 +110,7 @@ impl Schedule {
         schedule
     }
 
-    /// The next step. Messages may be set aside on the way there.
+    /// Chooses the next step. May set messages aside while doing so.
     pub fn next(&mut self, world: &mut World, habits: &Habits) -> Action {
         self.bias.steps += 1;
         if self.doomed.is_some_and(|(_, step)| step <= self.bias.steps) {
@@ -135,12 +136,12 @@ impl Schedule {
                     self.planned.extend(change_members(world, node, &mut self.rng));
                     return self.next(world, habits);
                 }
-                choice => return self.detailed(world, choice),
+                choice => return self.draw_action(world, choice),
             }
         }
     }
 
-    /// Plans what follows from `action`, which has led to `world`.
+    /// Plans the steps that should follow `action`, which has led to `world`.
     pub fn react(&mut self, world: &mut World, habits: &Habits, action: &Action, moment: Option<Moment>) {
         let node = action.node();
         let answer = world.replica(node).answer();
@@ -181,7 +182,7 @@ impl Schedule {
             Some(Moment::Hears | Moment::Promises) => self.spite / 6.0,
             Some(Moment::Exposes | Moment::BetweenSyncs) | None => 0.0,
         };
-        // What a leader has just heard may have committed something.
+        // Read more often after a leader has received a message, which may have committed an entry.
         let curiosity = match (moment, self.turn.as_ref().and_then(|turn| turn.until)) {
             (Some(Moment::Hears), Some(Moment::Reveals)) => 1.0,
             (Some(Moment::Hears), _) => 4.0 * self.curiosity,
@@ -203,7 +204,7 @@ impl Schedule {
         self.ticks > 0 || moment == Some(Moment::BetweenSyncs)
     }
 
-    /// The `leader` is busy, and a follower is cut off. Nothing else fails, but replies are slow, so several
+    /// Keeps the `leader` busy, and cuts off a follower. Nothing else fails, but replies are slow, so several
     /// appends are in flight.
     fn load(&mut self, world: &mut World, leader: u8) {
         let follower = self.peer_of(world, leader);
@@ -214,8 +215,8 @@ impl Schedule {
         self.pulse = self.rng.one_of(&[0.3, 1.0]);
     }
 
-    /// Hardly anything fails, so that membership changes, the node's own actions and the commits of a large
-    /// cluster complete. Later walks bring their faults to those states.
+    /// Makes faults rare, so that membership changes, the node's own actions and the commits of a large
+    /// cluster can complete. Later walks inject faults into the resulting states.
     fn calm_down(&mut self, world: &mut World) {
         self.change_cuts(world);
         self.avoid_faults();
@@ -236,7 +237,7 @@ impl Schedule {
         self.turn.is_some() || self.loaded.is_some() || self.is_calm
     }
 
-    /// Clients see what `node` has. Then it crashes, or is cut off, or both.
+    /// Plans a read at `node`, and also crashes the node, cuts it off, or both.
     fn inject_fault(&mut self, world: &mut World, node: u8) {
         self.planned.push_back(Action::Read { node, key: None });
         let fault = self.rng.below(4);
@@ -254,7 +255,7 @@ impl Schedule {
     }
 
     fn plan_crash(&mut self, world: &World, node: u8) {
-        let crash = self.detailed(world, Choice::Crash(node));
+        let crash = self.draw_action(world, Choice::Crash(node));
         self.planned.push_back(crash);
     }
 
@@ -273,7 +274,7 @@ impl Schedule {
         }
     }
 
-    /// Messages that have arrived go first.
+    /// Sets messages aside until few enough are in flight. Prefers messages that were already delivered.
     fn thin_out(&mut self, world: &mut World) {
         loop {
             let on_their_way = Vec::from_iter(world.network.iter().filter(|letter| !letter.is_aside));

@@ -1,5 +1,5 @@
-//! What can be observed of a state, without names and numbers. Walks aim by it, and go on from the situations
-//! that are rare.
+//! Summarises what can be observed of a state, without names and numbers. Walks use the summary to aim their
+//! faults, and new walks begin in the situations that are rare.
 
 use crate::guarantees::action::Action;
 use crate::guarantees::answer::Outcome;
@@ -9,7 +9,7 @@ use katakv_model_actors::world::digest::{digest, mix};
 use std::collections::BTreeSet;
 use std::mem::discriminant;
 
-/// What the steps of a path have shown of each replica.
+/// The observed behaviour of each replica along a path.
 #[derive(Clone, Default)]
 pub struct Habits {
     replicas: [Habit; REPLICAS_MAX],
@@ -19,17 +19,18 @@ pub struct Habits {
 
 #[derive(Clone, Default)]
 struct Habit {
-    /// Digests of its last steps, oldest first: the kind of the input, and the kinds of the outputs.
+    /// Digests of the replica's last steps, oldest first: the kind of the input, and the kinds of the
+    /// outputs.
     recent: [u64; 3],
-    /// Digests of the last messages that it has sent.
+    /// Digests of the last messages that the replica has sent.
     said: [u64; 8],
     seems_to_lead: bool,
-    /// How often it has begun to lead, and in which step last.
+    /// How often the replica has become leader. `led_since` is the step in which it last did.
     leaderships: usize,
     led_since: usize,
-    /// Whether a message has reached it since then, or since its restart.
+    /// Whether a message has reached the replica since it last became leader or restarted.
     is_informed: bool,
-    /// Whether it has revealed an index since it began to lead.
+    /// Whether the replica has answered a read at a new highest index since it became leader.
     has_revealed: bool,
     has_crashed: bool,
 }
@@ -57,7 +58,7 @@ impl Habits {
         self.replicas[usize::from(node)].seems_to_lead
     }
 
-    /// The replica that has begun to lead last.
+    /// The replica that became leader most recently.
     pub fn last_to_lead(&self) -> Option<u8> {
         let led_since = |node: &u8| self.replicas[usize::from(*node)].led_since;
         (0..REPLICAS_MAX as u8)
@@ -65,7 +66,7 @@ impl Habits {
             .max_by_key(led_since)
     }
 
-    /// The replica that has begun to lead last, if it still seems to.
+    /// The replica that became leader most recently, if it still seems to lead.
     pub fn leader(&self) -> Option<u8> {
         self.last_to_lead().filter(|node| self.seems_to_lead(*node))
     }
@@ -115,7 +116,8 @@ impl Habits {
             messages,
             replies,
             u64::from(repeats > 0),
-            // If that is so after a sync, the replica has changed its disk and has nothing new to tell.
+            // If a sync causes only repeated messages, the replica has changed its disk but has nothing new
+            // to send.
             u64::from(repeats == answer.messages.len()),
             u64::from(answer.records.is_empty()),
         ]);
@@ -154,15 +156,16 @@ impl Habits {
         (is_sync && messages != 0).then_some(Moment::Promises)
     }
 
-    /// A digest of the kind of the last step of `node`, once there is something to lose.
+    /// A digest of the kind of the last step of `node`. `None` until a write has been acknowledged or a read
+    /// has revealed an entry, because nothing can be lost before that.
     pub fn last_step(&self, world: &World, node: u8) -> Option<u64> {
         let habit = &self.replicas[usize::from(node)];
         let has_stake = self.revealed > 0 || world.checker.has_acknowledged();
         has_stake.then_some(mix([habit.recent[2], u64::from(habit.seems_to_lead)]))
     }
 
-    /// Digests of the situation after a step of `node`: of what that replica has just done, and of how all
-    /// replicas stand.
+    /// Two digests of the situation after a step of `node`: one of that replica's recent steps, and one of
+    /// the status of all replicas.
     pub fn situations(&self, world: &World, node: u8) -> [u64; 2] {
         let index = |node: u8| world.checker.views[usize::from(node)].at.map_or(0, |at| at.index);
         let standing = |node: u8| {
@@ -197,8 +200,8 @@ impl Habits {
     }
 }
 
-/// A node need not say who leads. Then the leader is probably the replica that runs none of the longer
-/// timers.
+/// Whether `node` seems to be a leader. If no replica has ever reported that it leads, the leader is probably
+/// the one that runs only timers shorter than the longest.
 pub fn seems_to_lead(world: &World, node: u8) -> bool {
     let replica = world.replica(node);
     if !world.checker.leaders.is_empty() {

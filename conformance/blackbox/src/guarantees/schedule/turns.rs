@@ -1,4 +1,4 @@
-//! Turns: who gets to lead next, and what befalls the others.
+//! Divides a walk into turns. Chooses who gets to lead next, and which faults hit the other replicas.
 
 use super::Schedule;
 use super::situation::{Habits, Moment};
@@ -6,20 +6,19 @@ use super::weights::Choice;
 use crate::guarantees::action::Action;
 use crate::guarantees::world::World;
 
-/// The lengths of turns.
+/// The possible lengths of a turn, in steps.
 const TURN_STEPS: [usize; 5] = [16, 24, 32, 48, 80];
 
-/// A turn ends when its replica has asked so often to be elected.
+/// A turn ends once its replica has campaigned more than this many times.
 const CAMPAIGNS_MAX: usize = 4;
 
-/// A leader [comes back](Schedule::come_back) at one of so many chances.
+/// A leader [comes back](Schedule::come_back) at one in this many opportunities.
 const COMEBACKS: usize = 6;
 
-/// A stretch of a walk in which only one replica may start an election, and the leader before it is mostly
-/// cut off.
+/// A part of a walk in which only one replica may start an election. The previous leader is usually cut off.
 pub struct Turn {
     pub node: u8,
-    /// The turn ends at this moment of its replica, or else after so many steps.
+    /// The turn ends when its replica reaches this moment, or else after `steps` steps.
     pub until: Option<Moment>,
     steps: usize,
     campaigns: usize,
@@ -36,7 +35,8 @@ impl Schedule {
         let other = self.peer_of(world, node);
         let voter = world.nodes().find(|voter| ![before, node].contains(voter));
         let voter = voter.expect("there are at least three replicas");
-        // Both voters of the turn before must remember their votes: the leader, and a third replica.
+        // Sometimes crash a voter of the previous turn: its leader, or a third replica. Both must remember
+        // their votes.
         let crashing = match self.rng.below(8) {
             0 | 1 => Some(voter),
             2 if node != before => Some(before),
@@ -55,9 +55,9 @@ impl Schedule {
                 key: None,
             });
         }
-        // What a leader takes now, it takes alone. So the logs diverge.
+        // No follower gets a write that the old leader accepts now, so the logs diverge.
         if habits.seems_to_lead(before) && self.rng.below(3) == 0 {
-            let put = self.detailed(world, Choice::Put(before));
+            let put = self.draw_action(world, Choice::Put(before));
             self.planned.push_back(put);
         }
         if habits.seems_to_lead(before) && world.setup.changes_members() && self.rng.below(2) == 0 {
@@ -68,7 +68,7 @@ impl Schedule {
         if let Some(crashing) = crashing {
             self.plan_crash(world, crashing);
         }
-        // A leader that was replaced may never hear of it.
+        // A replaced leader may never learn of its successor, so usually restart it before its turn.
         if habits.seems_to_lead(node) && self.rng.below(6) > 0 {
             self.plan_crash(world, node);
         }
@@ -87,8 +87,8 @@ impl Schedule {
         });
     }
 
-    /// The leader `node` loses records that `peer` may just have confirmed, and gets to lead again without that peer. Its log
-    /// is shorter then, so the peer's late messages no longer fit it.
+    /// Crashes the leader `node`, which loses records that `peer` may just have acknowledged, and lets it
+    /// lead again without that peer. Its log is then shorter, so the peer's late messages no longer match it.
     fn come_back(&mut self, world: &mut World, node: u8, peer: u8) {
         self.cuts.mend(world, &mut self.rng);
         self.cuts.isolate(world, peer, node, &mut self.rng);
@@ -123,12 +123,13 @@ impl Schedule {
         turn.campaigns += usize::from(campaigns && action.node() == node);
         turn.steps -= 1;
         let has_arrived = action.node() == node && moment.is_some() && moment == turn.until;
-        // A later acknowledgement has more history behind it than the first one.
+        // Sometimes wait for a later acknowledgement, which has more history behind it than the first one.
         let has_arrived = has_arrived && (moment != Some(Moment::Acknowledges) || self.rng.below(2) == 0);
         if has_arrived || turn.steps == 0 || turn.campaigns > CAMPAIGNS_MAX {
             self.begin_turn(world, habits);
         } else if campaigns && turn.campaigns == 2 {
-            // With pre-votes or leases, a replica refuses for as long as it remembers a leader.
+            // Sometimes restart the voters. With pre-votes or leases, a replica refuses to vote for as long
+            // as it remembers a leader.
             let is_voter = |voter: &u8| *voter != node && self.cuts.connects(node, *voter);
             let voters = Vec::from_iter(world.nodes().filter(is_voter).take(world.replicas.len() / 2));
             if !voters.is_empty() && self.rng.below(2) == 0 {

@@ -7,29 +7,29 @@ use crate::guarantees::offers::REPLICAS_MAX;
 use crate::guarantees::world::World;
 use katakv_model_search::mix::bias::HELD;
 
-/// Half of the writes go to the first two of so many keys.
+/// The number of keys. Half of the writes choose only between the first two.
 const KEYS: usize = 12;
 
-/// The kinds of actions, for the [`Bias`]. Nodes have the numbers below them.
+/// The kinds of actions, for the [`Bias`]. Lower numbers are the ids of nodes.
 const CHANGE: u64 = 9;
 const SYNC: u64 = 10;
 const PUT: u64 = 11;
 const CRASH: u64 = 12;
 const SHORT_TIMER: u64 = 13;
 const LONG_TIMER: u64 = 14;
-/// The actions that the node names have the numbers from here on.
+/// The kind of the first action that the node offers. Its other actions get the following numbers.
 const FIRST_NAMED: u64 = 15;
 const ANY_NODE: u64 = u64::MAX;
 
 // The weights. The next message on a link has the weight 1. Each walk also halves each kind a few times.
 
-/// A disk is mostly faster than a link.
+/// A disk is usually faster than a link.
 const SYNC_WEIGHT: f64 = 4.0;
-/// All that is sent on a broken connection is lost, so its ends mostly learn of it soon.
+/// Everything sent on a broken connection is lost, so its ends should usually learn of the break soon.
 const RECONNECT_WEIGHT: f64 = 4.0;
-/// While a delivery or a sync weighs more than this, timers and crashes hold back.
+/// While a delivery or a sync has a higher weight than this, timers and crashes are made rare.
 const BUSY_WEIGHT: f64 = 0.4;
-/// A message arrives again more seldom than it overtakes another one.
+/// A duplicate message is rarer than a reordered one.
 const REPEAT_WEIGHT: f64 = 0.1;
 /// A heartbeat that no peer can hear changes little.
 const UNHEARD_TIMER_WEIGHT: f64 = 0.05;
@@ -41,9 +41,9 @@ const NEEDLESS_ELECTION_WEIGHT: f64 = 0.125;
 const REQUEST_WEIGHT_MIN: f64 = 0.2;
 /// A few requests to a leader that is cut off suffice to let the logs diverge.
 const ISOLATED_REQUEST_WEIGHT: f64 = 0.2;
-/// The design may have no leader, or none that shows.
+/// The design may have no leader, or none that the suite can see.
 const LEADERLESS_REQUEST_WEIGHT: f64 = 0.1;
-/// A follower mostly refuses, but may forward.
+/// A follower usually refuses a request, but may forward it.
 const FOLLOWER_REQUEST_WEIGHT: f64 = 0.01;
 /// Too many crashes leave no time for a commit. A replaced leader crashes with the weight 1.
 const CRASH_WEIGHT: f64 = 0.15;
@@ -56,14 +56,14 @@ const LOADED_REPLY_WEIGHT: f64 = 0.4;
 /// A possible step, before its details are drawn.
 #[derive(Clone, Copy)]
 pub enum Choice {
-    /// The letter at this place in the network.
+    /// Delivers the message at this index in the network.
     Deliver(usize),
     Sync(u8),
-    /// The running timer at this place.
+    /// Fires the replica's running timer with this index.
     Timeout(u8, usize),
     Put(u8),
     Crash(u8),
-    /// The action at this place among those that the node offers.
+    /// Takes the action with this index among those that the node offers.
     Named(u8, usize),
     Change(u8),
     Disconnect(u8, u8),
@@ -137,8 +137,8 @@ impl Schedule {
         choices
     }
 
-    /// A weight that is halved fewer than so many `times` for the whole walk, and perhaps once more for this
-    /// node.
+    /// The weight of an action of this `kind` at `node`. It is 1, halved fewer than `times` times for the
+    /// whole walk, and perhaps once more for this node.
     fn rare(&self, kind: u64, node: u8, times: usize) -> f64 {
         if self.loaded.is_some() && [PUT, SHORT_TIMER].contains(&kind) {
             return LOAD_WEIGHT;
@@ -149,7 +149,7 @@ impl Schedule {
         self.bias.halved(kind, ANY_NODE, times) * self.bias.halved(kind, node.into(), 2)
     }
 
-    /// The longest timer is taken to be the one that starts an election.
+    /// The weight of the longest timer of `node`, which is assumed to start an election.
     fn election_weight(&self, world: &World, habits: &Habits, node: u8) -> f64 {
         let is_led = habits
             .leader()
@@ -195,7 +195,7 @@ impl Schedule {
         choices
     }
 
-    pub(super) fn detailed(&mut self, world: &World, choice: Choice) -> Action {
+    pub(super) fn draw_action(&mut self, world: &World, choice: Choice) -> Action {
         match choice {
             Choice::Deliver(place) => world.network[place].delivery(),
             Choice::Change(_) => unreachable!("a change may take several steps, so it is planned"),

@@ -35,7 +35,8 @@ impl Script<'_> {
         let mut quorum = self.shuffled(self.others(&side));
         quorum.extend(&side);
         quorum.truncate(self.world.replicas.len() / 2 + 1);
-        let (challenger, voters) = (quorum[0], &quorum[1..]);
+        let challenger = quorum[0];
+        let voters = &quorum[1..];
         self.withheld.clone_from(&partition.withheld);
         for &voter in voters.iter().filter(|node| side.contains(node)) {
             if !self.upset(voter, &side, upset)? {

@@ -7,7 +7,7 @@ use crate::guarantees::offers::{REPLICAS_MIN, Setup};
 use crate::guarantees::recovery::rival;
 use crate::guarantees::violation::Violation;
 
-/// What happens to the voter.
+/// What happens to a voter between the two vote requests.
 pub enum Interlude {
     Crashes,
     /// The winner's first messages are lost, so the voter steps down to follow it without a new entry.

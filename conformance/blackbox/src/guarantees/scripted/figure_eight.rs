@@ -1,8 +1,8 @@
-//! Figure 8 of the Raft paper, and one leadership more. Two replicas win elections in turn, with the votes of
-//! the others.
+//! Figure 8 of the Raft paper, extended by one more leadership. Two replicas win elections in turn, with the
+//! votes of the others.
 //!
-//! A walk seldom takes these five turns in a row, so they are written down, and only their details are drawn. The fifth shows
-//! whether a leader still believes what it has learnt in the third.
+//! A random walk seldom takes these five turns in a row, so they are scripted, and only their details are
+//! random. The fifth turn shows whether a leader still relies on what it learned in the third.
 
 use super::Script;
 use crate::guarantees::recovery::fail_over;
@@ -11,10 +11,10 @@ use crate::guarantees::violation::Violation;
 /// One leadership.
 struct Turn<'a> {
     leader: u8,
-    /// The peers that it reaches, each for so many round `trips`.
+    /// The peers that the leader reaches, each for `trips` round trips.
     audience: &'a [u8],
     trips: usize,
-    /// The writes that it then takes alone.
+    /// How many writes the leader then accepts without replicating them.
     writes: u16,
 }
 
@@ -39,7 +39,7 @@ impl Script<'_> {
             turn(second, &[], 0, rng.one_of(&[0, 0, 1])),
             // The voters get some of the old entries, but perhaps none of the new epoch.
             turn(first, &voters, rng.one_of(&[2, 3, 4, 4, 5]), 0),
-            // The second leader overwrites them where they came from.
+            // The second leader overwrites those entries at the first leader.
             turn(second, &only_first, rng.one_of(&[2, 4, 6]), 0),
             // The first one leads with a shorter log than before, and has not restarted since.
             turn(first, &[], 0, 3),

@@ -33,7 +33,7 @@ const CAMPAIGN_TRIPS: usize = 2;
 /// The number of keys that scenarios write.
 const KEYS: u16 = 11;
 
-/// As many messages or records as there are.
+/// A count that stands for all messages or records.
 const ALL: usize = usize::MAX;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -133,13 +133,14 @@ impl<'a> Script<'a> {
         Ok(accepts)
     }
 
-    /// Returns whether `candidate` has won.
+    /// Tries to elect `candidate` with the votes of `voters`. Returns whether it has won.
     fn elect(&mut self, candidate: u8, voters: &[u8]) -> Result<bool, Violation> {
         self.depose(candidate)?;
         if self.campaign(candidate, voters)? {
             return Ok(true);
         }
-        // With its own timeout a voter forgets its leader, and tells the candidate its epoch.
+        // Let each voter time out before the second attempt. It then forgets its leader, and tells the
+        // candidate its epoch.
         self.withhold(|_| true);
         for &voter in voters {
             self.depose(voter)?;
@@ -209,7 +210,7 @@ impl<'a> Script<'a> {
         Ok(())
     }
 
-    /// Each of the `peers` gets one message, and `node` gets the replies.
+    /// Delivers one message from `node` to each of the `peers`, and their replies to `node`.
     fn round_trip(&mut self, node: u8, peers: &[u8]) -> Result<(), Violation> {
         self.deliver(node, node, ALL)?;
         for &peer in peers {
@@ -252,7 +253,7 @@ impl<'a> Script<'a> {
         self.step(&Action::Crash { node, keep: 0 })
     }
 
-    /// Takes `action` if that is possible. Disks take no time.
+    /// Takes `action` if it is possible, and then syncs the replica's records at once.
     fn step(&mut self, action: &Action) -> Result<(), Violation> {
         self.world
             .take_closest(self.nodes, std::slice::from_ref(action), self.taken)?;

@@ -1,4 +1,4 @@
-//! Random phases, which follow the story of no known bug. In each phase some replicas reach each other, and
+//! Random phases, which are not modelled on any known bug. In each phase some replicas reach each other, and
 //! any replica may get any request or fault.
 //!
 //! Each kind of event is switched off in half of the runs (swarm testing), because one fault often undoes
@@ -29,7 +29,7 @@ enum Event {
     Named(usize),
 }
 
-/// What one run has switched on.
+/// The events that are enabled in one run, and the run's probabilities.
 struct Swarm {
     events: Vec<Event>,
     /// The most waves of messages for which a phase has a leader.
@@ -78,7 +78,7 @@ impl Script<'_> {
         Ok(side)
     }
 
-    /// Draws the replicas that reach each other next: mostly a bare majority that differs from the one
+    /// Draws the replicas that reach each other next: usually a bare majority that differs from the one
     /// `before`.
     fn next_side(&mut self, before: &[u8]) -> Vec<u8> {
         let mut side = self.shuffled(self.others(&[]));
@@ -140,13 +140,13 @@ impl Script<'_> {
                 self.wake(node)?;
             }
         }
-        // What a leader begins now, the next partition interrupts.
+        // The next partition interrupts whatever a leader begins now.
         self.events(swarm, 0.7)?;
         self.stalled = None;
         self.sync(slow)
     }
 
-    /// Gives each leader each event with this `probability`, and the other replicas more rarely.
+    /// Triggers each enabled event at each leader with this `probability`, and more rarely at other replicas.
     fn events(&mut self, swarm: &Swarm, probability: f64) -> Result<(), Violation> {
         for node in self.world.nodes() {
             let leads = seems_to_lead(self.world, node) || !self.sees_leader;
@@ -202,7 +202,8 @@ impl Script<'_> {
         Ok(())
     }
 
-    /// Delivers the letter at this `place` in the network. An event may overtake the receiver's syncs.
+    /// Delivers the message at the index `place` in the network. An event may occur before the receiver has
+    /// synced.
     fn race(&mut self, swarm: &mut Swarm, place: usize) -> Result<(), Violation> {
         let letter = self.world.network[place].clone();
         let node = letter.to;

@@ -1,5 +1,5 @@
-//! Random walks. Each round draws the limits, and its walks mostly go on from situations that have been rare
-//! in it.
+//! The search by random walks. Each round draws values for the limits, and most of its walks continue from
+//! situations that have been rare in that round.
 
 mod scenarios;
 mod tries;
@@ -31,9 +31,9 @@ use std::sync::Arc;
 use std::time::Instant;
 use tries::Tries;
 
-/// The steps of a round. Many rounds find sooner what needs certain limits, and deep faults need many steps
-/// in one. So every second round gets twice as many, every fourth four times as many, and so on, for so many
-/// doublings.
+/// The steps of the shortest round. Many short rounds find bugs that need particular limits sooner, but deep
+/// bugs need long rounds. So every second round gets twice as many steps, every fourth four times as many,
+/// and so on, up to `DOUBLINGS` times.
 const ROUND_STEPS: usize = 1500;
 const DOUBLINGS: u32 = 4;
 
@@ -45,14 +45,14 @@ const CALM_STEPS: usize = 120;
 /// idle timer ticks and repeated syncs are not counted.
 const STRETCH_MAX: usize = 3;
 
-/// The longest paths of rounds. Most faults need few entries and epochs, and steps are cheap while logs are
-/// short.
+/// The possible values of a round's maximum path length. Most bugs need few entries and epochs, and steps are
+/// cheap while logs are short.
 const DEPTHS: [usize; 8] = [60, 90, 90, 120, 120, 120, 200, 600];
 
-/// At the end of one walk in so many the faults end. That takes longer than most walks.
+/// One in this many walks ends with a recovery, which takes longer than most walks.
 const RECOVERY_EVERY: usize = 6;
 
-/// A search that keeps going ends with so many findings.
+/// A search with `--keep-going` ends after this many findings.
 const FINDINGS_MAX: usize = 10;
 
 /// The end of a path.
@@ -61,7 +61,7 @@ struct End {
     world: World,
     habits: Habits,
     cuts: Cuts,
-    /// Its last step, among all that the round has taken.
+    /// The index of the path's last step in `Round::taken`.
     step: Option<usize>,
     /// The length of the path, without the steps that only [wait](Schedule::is_waiting).
     depth: usize,
@@ -143,7 +143,7 @@ impl<'a> Search<'a> {
     }
 
     fn rounds(&mut self, offers: &Offers) -> Result<(), Raised> {
-        // Without any fault first, and twice. That gives the plainest error for a node that does not work at
+        // First run twice without any fault. That gives the plainest error for a node that does not work at
         // all, or whose answers differ from process to process.
         let mut path = Path::new(&Setup::plain(offers, &self.plan.without), Vec::new());
         path.recovery = Some(offers.levels[0]);
@@ -229,7 +229,7 @@ impl<'a> Search<'a> {
     /// Decides whether the search continues after `outcome`. A differing answer from a node that is known to
     /// be nondeterministic is only counted. Another violation is recorded if the search can go on, and
     /// otherwise returned.
-    fn get_past(&mut self, outcome: Result<(), Raised>) -> Result<(), Raised> {
+    fn continue_after(&mut self, outcome: Result<(), Raised>) -> Result<(), Raised> {
         let Err(raised) = outcome else { return Ok(()) };
         let (path, violation) = &*raised;
         if self.nodes.expects(violation) {
@@ -266,7 +266,7 @@ impl<'a> Search<'a> {
         note(format_args!("Found after {steps} steps{next}: {summary}{cause}"));
     }
 
-    /// A new execution on empty disks.
+    /// Starts a new execution on empty disks.
     fn start(&mut self, setup: &Arc<Setup>) -> Result<End, Raised> {
         let mut start = End {
             world: World::new(Arc::clone(setup)),
@@ -291,7 +291,7 @@ impl<'a> Search<'a> {
         self.effort.rounds += 1;
         self.open_round(setup)?;
         let start = self.start(setup)?;
-        // A fault after a membership change lies deeper.
+        // Allow longer paths if the members change, to reach bugs that follow a change.
         let phases = if start.world.setup.changes_members() { 2 } else { 1 };
         let mut round = Round {
             depth: phases * start.world.scaled(rng.one_of(&DEPTHS)),
@@ -299,7 +299,7 @@ impl<'a> Search<'a> {
             taken: Vec::new(),
         };
         let resized = self.try_resize(&round, &start);
-        self.get_past(resized)?;
+        self.continue_after(resized)?;
         while round.taken.len() < steps && self.goes_on() && !self.nodes.is_full() {
             let mut end = match round.archive.draw(rng) {
                 Some(end) => end.clone(),
@@ -309,7 +309,7 @@ impl<'a> Search<'a> {
             if walked.is_ok() && self.effort.walks.is_multiple_of(RECOVERY_EVERY) {
                 walked = self.recover(&round, end, rng);
             }
-            self.get_past(walked)?;
+            self.continue_after(walked)?;
             self.play_sequences(sequences, &setup.offers)?;
         }
         Ok(())
@@ -372,21 +372,23 @@ impl<'a> Search<'a> {
         })
     }
 
-    /// A second lack of progress would not be reported, so it is not worth the wait.
+    /// Whether a lack of progress has already been found. A second one would not be reported, so it is not
+    /// worth waiting for.
     fn has_stalled(&self) -> bool {
         let stall = Kind::Breaks(Guarantee::Progress);
         self.found.iter().any(|(_, violation)| violation.kind == stall)
     }
 
-    /// Up to half of the recoveries have a lasting fault, once the cluster has served: a bootstrap may need
-    /// all replicas.
+    /// Chooses the lasting fault for the next recovery. Up to half of the recoveries have one, but only once
+    /// the cluster has acknowledged a write, because a bootstrap may need all replicas.
     fn next_lasting_fault(&mut self, world: &World) -> Option<Fault> {
         if !world.checker.has_acknowledged() {
             return None;
         }
         let turn = self.fault_turn;
         self.fault_turn += 1;
-        // The place moves on by one with each cycle through the four faults, so each replica gets each fault.
+        // Shift the replica by one with each cycle through the four faults, so that each replica gets each
+        // fault.
         let one = world.after(0, turn / 4 + turn % 4);
         let pair = [one, world.after(one, 1)];
         let minority = Some(Fault::BothAway(pair)).filter(|fault| fault.leaves_quorum(world));
@@ -439,10 +441,10 @@ impl<'a> Search<'a> {
 
 #[derive(Default)]
 struct Round {
-    /// No walk begins where a path is longer.
+    /// No walk begins at the end of a path that is this long, or longer.
     depth: usize,
     archive: Archive<End>,
-    /// Each step, with the one before it.
+    /// All steps of the round, each with the index of the step before it.
     taken: Vec<(Option<usize>, Action)>,
 }
 

@@ -29,7 +29,7 @@ const GAPS_MAX: usize = 4;
 pub struct Sequences {
     settings: Settings,
     rng: Rng,
-    /// The steps that random phases have had.
+    /// How many steps the search has spent on random phases.
     phase_steps: usize,
 }
 
@@ -80,7 +80,7 @@ impl Search<'_> {
         self.effort.count(Scenario::FigureEight, has_reached);
         // A follower may refuse to overwrite what it has committed. Then the bug shows as a lack of progress.
         let recovered = self.recover(&round, end, &mut Rng::new([seed]));
-        self.get_past(recovered)
+        self.continue_after(recovered)
     }
 
     /// Plays random phases and scripts on new clusters, until both have had their share of the steps.
@@ -125,7 +125,7 @@ impl Search<'_> {
         let away = Fault::Away(rng.one_of(&side));
         let lasts = rng.below(3) > 0 && end.world.checker.has_acknowledged() && away.may_last(&end.world);
         let recovered = self.recover_with(&round, end, lasts.then_some(away), rng);
-        self.get_past(recovered)
+        self.continue_after(recovered)
     }
 
     fn play_partitions(&mut self, setup: &Arc<Setup>, rng: &mut Rng) -> Result<(), Raised> {
@@ -191,11 +191,11 @@ impl Search<'_> {
             let outcome = self.branch(round, end, |world, nodes, steps| {
                 read_at_deposed(world, nodes, partition.leader(), steps)
             });
-            self.get_past(outcome)?;
+            self.continue_after(outcome)?;
         }
         if rng.below(12) == 0 {
             let recovered = self.recover(round, end.clone(), rng);
-            self.get_past(recovered)?;
+            self.continue_after(recovered)?;
         }
         Ok(())
     }
@@ -226,7 +226,7 @@ impl Search<'_> {
         match outcome {
             Ok(result) => Ok(Some(result)),
             Err(violation) => self
-                .get_past(Err(Box::new((round.path(end), violation))))
+                .continue_after(Err(Box::new((round.path(end), violation))))
                 .map(|()| None),
         }
     }

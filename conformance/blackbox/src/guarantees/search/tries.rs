@@ -1,4 +1,4 @@
-//! After which steps of a walk the search tries a branch.
+//! Decides after which steps of a walk the search tries a branch.
 
 use super::{End, Raised, Round, Search};
 use crate::guarantees::action::Action;
@@ -11,11 +11,11 @@ use katakv_model_actors::world::digest::digest;
 use katakv_model_search::mix::rng::Rng;
 use std::collections::{BTreeSet, HashMap};
 
-/// One failover, and one split, is tried for so many steps of the search.
+/// The search tries one failover per this many steps, and one split per `SPLIT_EVERY` steps.
 const FAILOVER_EVERY: usize = 100;
 const SPLIT_EVERY: usize = 200;
 
-/// A long branch counts as one try for each so many steps, or it would leave the walks no time.
+/// A long branch counts as one try per this many steps. Otherwise it would leave no time for the walks.
 const TRY_STEPS: usize = 50;
 
 /// How often a branch was tried in each kind of state. All kinds get the same share, so a rare kind is tried
@@ -34,7 +34,7 @@ impl Tries {
 }
 
 impl Search<'_> {
-    /// `action` has led to `end`.
+    /// Tries the branches that are due after `action`, which has led to `end`.
     pub(super) fn try_branches(
         &mut self,
         round: &Round,
@@ -56,8 +56,8 @@ impl Search<'_> {
         Ok(())
     }
 
-    /// What if the leader failed right after this step of `node`? A state in which that loses a write may
-    /// last for one step.
+    /// Tries a failure of the leader right after this step of `node`. A state in which that loses a write may
+    /// last for only one step.
     fn try_failover(&mut self, round: &Round, end: &End, node: u8) -> Result<(), Raised> {
         let before = self.steps();
         let kind = end.habits.last_step(&end.world, node);
@@ -80,8 +80,8 @@ impl Search<'_> {
         outcome
     }
 
-    /// What if the `winner` and an earlier leader both went on? If the node does not say who leads, nothing
-    /// else shows two leaders in one epoch.
+    /// Tries to let both the `winner` and an earlier leader continue. If the node does not report who leads,
+    /// nothing else reveals two leaders in one epoch.
     fn try_rivalry(&mut self, round: &Round, end: &End, winner: u8) -> Result<(), Raised> {
         let earlier = end
             .world
@@ -95,7 +95,7 @@ impl Search<'_> {
         }
     }
 
-    /// What if a fault lasted after one membership change? Most walks ask for so many changes that no
+    /// Tries lasting faults after a single membership change. Most walks request so many changes that no
     /// majority is known to remain.
     pub(super) fn try_resize(&mut self, round: &Round, start: &End) -> Result<(), Raised> {
         let setup = &start.world.setup;
@@ -119,7 +119,7 @@ impl Search<'_> {
         Ok(())
     }
 
-    /// What if the network split now? A split that may leave a majority on each side comes first.
+    /// Tries a network split in the state `end`. Prefers a split that may leave a majority on each side.
     fn try_split(&mut self, round: &Round, end: &End, has_won: bool) -> Result<(), Raised> {
         let world = &end.world;
         let Some(leader) = end.habits.leader().filter(|_| world.setup.changes_members()) else {
@@ -150,7 +150,8 @@ impl Search<'_> {
 }
 
 /// Rates a split in which the `leader` keeps at least half of its members, while a replica on the other side
-/// has a majority of its own: by the leader's margin, and by how many members only the one or the other has.
+/// has a majority of the members that it knows. The rating is the leader's margin, then how many members only
+/// that replica knows, and then how many only the leader knows. `None` for any other split.
 fn danger(world: &World, leader: u8, side: &BTreeSet<u8>) -> Option<[usize; 3]> {
     let led = world.replica(leader).members()?;
     let margin = (2 * (led & side).len()).checked_sub(led.len())?;
