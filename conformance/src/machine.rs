@@ -1,4 +1,5 @@
-//! The limits of the machine that runs the suite. Trouble with them is no verdict on the protocol.
+//! The resource limits of the machine that runs the suite. A check that hits one says nothing about the
+//! protocol.
 
 use katakv_model_ui::report::PartResult;
 use katakv_replay::harness::Divergence;
@@ -10,10 +11,10 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::{fs, io};
 
-/// macOS allows no more, whatever its hard limit says.
+/// The limit of open files that the suite asks for. macOS allows no more, whatever its hard limit says.
 const FILES_WANTED: u64 = 10_240;
 
-/// What one replayed cluster needs at most.
+/// The most open files and bytes of disk space that one replayed cluster needs.
 const CLUSTER_FILES: u64 = 48;
 const CLUSTER_BYTES: u64 = 8 << 20;
 
@@ -58,7 +59,8 @@ impl Trouble {
         })
     }
 
-    /// The same of an error with files in `dir`. On a full disk, a node cannot even log why it ends.
+    /// Like `in_text`, but also reports a full disk at `dir`. On a full disk, a node cannot even log why it
+    /// exits.
     pub fn below(dir: &Path, error: &str) -> Option<Trouble> {
         let is_full = data_dir::free_bytes(dir) == Some(0);
         Trouble::in_text(error)
@@ -120,7 +122,7 @@ pub fn with_logs(dir: &Path, error: anyhow::Error) -> anyhow::Error {
         ))
     }));
     let logs = String::from_iter(logs.into_values());
-    // What nodes have done wrong counts on any machine.
+    // A rejected recording is the nodes' fault, whatever trouble the machine has had.
     let is_wrong = matches!(
         error.downcast_ref(),
         Some(katakv_validate::ValidateError::Rejected(_))
@@ -154,12 +156,13 @@ pub fn allow_open_files() -> u64 {
     let mut limit = getrlimit(Resource::Nofile);
     let wanted = FILES_WANTED.min(limit.maximum.unwrap_or(u64::MAX));
     limit.current = limit.current.map(|current| current.max(wanted));
-    // If that fails, the old limit counts.
+    // If this fails, the old limit stays in effect.
     let _ = setrlimit(Resource::Nofile, limit);
     getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX)
 }
 
-/// How many of the `wanted` clusters fit into so many open files and free bytes.
+/// How many of the `wanted` clusters can run at once with this many open `files` and free `bytes`. At least
+/// one.
 pub fn clusters(wanted: usize, files: u64, bytes: u64) -> usize {
     (files / CLUSTER_FILES)
         .min(bytes / CLUSTER_BYTES)

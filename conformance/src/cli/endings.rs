@@ -1,4 +1,4 @@
-//! How the traces of a file end on real nodes, and whether that is what the user expects.
+//! Finds out how the traces of a file end on real nodes, and whether the user expects that ending.
 
 use super::args::Expected;
 use super::part::{Part, counted};
@@ -13,7 +13,8 @@ use std::collections::btree_map::{BTreeMap, Entry};
 use std::path::Path;
 use std::sync::Arc;
 
-/// What the model says is violated at the end of `trace`, a line for each property. The replay names a step that is not possible.
+/// The properties that the model violates at the end of `trace`, one per line. `None` if a step is not
+/// possible; the replay reports that step.
 fn violations(trace: &Trace, cluster: &Cluster) -> Option<String> {
     let violations = trace.violations(cluster).ok()?;
     Some(violations.iter().map(|it| format!("\n  {it}")).collect())
@@ -31,7 +32,7 @@ pub(super) fn violated(traces: &[Trace]) -> anyhow::Result<Vec<String>> {
         };
         let found = match violations(trace, cluster) {
             Some(found) => found,
-            // The trace may be of another release.
+            // Try a new cluster, because the trace may come from another release.
             None => violations(trace, &trace.cluster()?).unwrap_or_default(),
         };
         endings.extend((!found.is_empty()).then(|| format!("Trace {number} ends badly:{found}")));
@@ -39,7 +40,7 @@ pub(super) fn violated(traces: &[Trace]) -> anyhow::Result<Vec<String>> {
     Ok(endings)
 }
 
-/// For each trace of a mutant, what real nodes do with its mistake.
+/// For each trace of a mutant, describes what real nodes do when they are given the mutant's bug.
 pub(super) fn with_mistakes(traces: &[Trace], data_dir: &Path) -> anyhow::Result<Vec<String>> {
     let mut endings = Vec::new();
     for (number, trace) in traces.iter().enumerate() {
@@ -59,7 +60,8 @@ pub(super) fn with_mistakes(traces: &[Trace], data_dir: &Path) -> anyhow::Result
     Ok(endings)
 }
 
-/// Where the nodes have left a trace, if they have. Trouble with the machine is an error.
+/// Describes the step at which the nodes have diverged from a trace, if they have. Returns an error if the
+/// machine is the cause.
 fn departure<T>(replayed: Result<T, Box<Divergence>>, data_dir: &Path) -> anyhow::Result<Option<String>> {
     let Err(left) = replayed else { return Ok(None) };
     ensure_no_trouble(&left, data_dir)?;
@@ -107,7 +109,7 @@ fn ending(
     data_dir: &Path,
 ) -> anyhow::Result<(bool, String)> {
     let trace = &claimed.trace;
-    // An outdated trace would also make the nodes leave it, and then guard nothing.
+    // Reject an outdated trace. The nodes would diverge from it too, so it would guard nothing.
     let cluster = trace.cluster()?;
     let Some(violated) = violations(trace, &cluster) else {
         return Ok((false, "the model cannot take its steps any more".to_owned()));
@@ -158,8 +160,8 @@ fn ending(
     })
 }
 
-/// The first steps of a mutant's `trace`, as far as the correct protocol can take them. Nodes that leave these are broken, and
-/// would leave any trace.
+/// The longest prefix of a mutant's `trace` that the correct protocol can take. Nodes that diverge even from
+/// this prefix are broken, and would diverge from any trace.
 fn without_mistake(trace: &Trace) -> anyhow::Result<Trace> {
     let mut correct = Trace {
         mutant: None,
@@ -170,7 +172,8 @@ fn without_mistake(trace: &Trace) -> anyhow::Result<Trace> {
     Ok(correct)
 }
 
-/// How the trace violates what it was found for, such as a liveness property. The error says why it does not.
+/// Explains how the trace violates the property that it was found for, such as a liveness property. The error
+/// says why it does not.
 fn claimed_violation(claimed: &Claimed) -> Result<String, String> {
     let mut claimed = claimed.clone();
     claimed.claim.shown.clear();
@@ -180,7 +183,7 @@ fn claimed_violation(claimed: &Claimed) -> Result<String, String> {
     failure.ok_or_else(|| "no built-in property is violated at its end".to_owned())
 }
 
-/// Only `katakv-model` evaluates a user's expressions.
+/// A `Language` that rejects every expression. Only `katakv-model` evaluates a user's expressions.
 struct NoExpressions;
 
 impl NoExpressions {

@@ -23,7 +23,7 @@ use std::{fs, slice};
 /// Searches the traces of `guarantee`, and writes them to `output`.
 pub fn generate(guarantee: &Guarantee, output: &Path) -> anyhow::Result<Part> {
     let cannot_write = || format!("cannot write {}", output.display());
-    // Now, and not after the search.
+    // Fail before the long search if the file cannot be written.
     fs::File::options()
         .append(true)
         .create(true)
@@ -104,7 +104,7 @@ pub fn list(tests: &[Test], json: bool) {
 /// How the tests are run.
 #[derive(Clone, Copy, Default)]
 pub struct How<'a> {
-    /// The program of which each node is a process.
+    /// If set, each node runs as a process of this program.
     pub binary: Option<&'a Path>,
     /// Whether the other tests run after one has failed.
     pub keeps_going: bool,
@@ -118,12 +118,13 @@ pub fn replay(tests: &[Test], how: How<'_>, data_dir: &Path) -> anyhow::Result<P
     let has_failed = AtomicBool::new(false);
     let results = side_by_side(tests, threads(), |number, test| {
         progress.show(number);
-        let (dir, began) = (data_dir.join(format!("generated-{number}")), Instant::now());
+        let dir = data_dir.join(format!("generated-{number}"));
+        let began = Instant::now();
         let is_due = how.keeps_going || !has_failed.load(Ordering::Relaxed);
         let result = is_due.then(|| test.run_on(how.binary, &dir))?;
         has_failed.fetch_or(result.is_err(), Ordering::Relaxed);
         if result.is_ok() {
-            // A test on whole servers has no directory.
+            // Ignore errors, since a test on whole servers has no directory.
             let _ = fs::remove_dir_all(dir);
         }
         Some((number, result, began.elapsed()))
@@ -131,7 +132,8 @@ pub fn replay(tests: &[Test], how: How<'_>, data_dir: &Path) -> anyhow::Result<P
     progress.clear();
     let mut coverage = Coverage::default();
     let mut by_name = Value::from_iter(tests.iter().map(|test| (&test.name, json!({"holds": null}))));
-    let (run, mut failures) = (results.len(), Vec::new());
+    let run = results.len();
+    let mut failures = Vec::new();
     for (number, result, took) in results {
         let test = &tests[number];
         by_name[&test.name] = json!({"holds": result.is_ok(), "seconds": took.as_secs_f64()});

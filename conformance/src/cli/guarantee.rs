@@ -28,7 +28,7 @@ pub struct Verdicts {
 }
 
 impl Verdicts {
-    /// An error has ended the guarantee's part.
+    /// The row for a guarantee whose checks have ended with an error.
     pub fn unknown(name: &'static str) -> Verdicts {
         let [safety, liveness, tests] = ["NOT CHECKED"; 3].map(str::to_owned);
         Verdicts {

@@ -1,11 +1,11 @@
-//! The main job: every part, from the model to real processes, then a verdict.
+//! The main job: runs every part, from the model to real processes, and then prints a verdict.
 //!
-//! The short run takes a sample of the long parts, and says what it leaves out. `--long` runs these whole.
+//! The short run takes a sample of the long parts, and says what it leaves out. `--long` runs them in full.
 //!
 //! | file | what it holds |
 //! |---|---|
 //! | this one | the parts, their samples and their order |
-//! | `main_job/runner.rs` | how a part is run, and what is kept of it |
+//! | `main_job/runner.rs` | runs a part, and keeps its result |
 //! | `main_job/verdict.rs` | the text that a reader gets |
 
 mod runner;
@@ -35,18 +35,19 @@ const KILLS: usize = 3;
 /// The only scope whose every transition the short run replays.
 const REPLAYED_SHORT: &str = "tiny with crashes=0";
 
-/// How many clusters are simulated: more than an hour on their clocks.
+/// The seeds of the clusters that the long run simulates: more than an hour of simulated time.
 const SEEDS: RangeInclusive<u64> = 1..=250;
-/// These have each kind of run: faults that end, faults that stay, a bootstrap, and an operations run.
+/// The seeds of the short run. They cover transient faults, lasting faults, a bootstrap and an operations
+/// run.
 const SEEDS_SHORT: RangeInclusive<u64> = 7..=10;
 
-/// The part that searches scopes of its own making.
+/// The name of the part that generates its own scopes.
 const MIX: &str = "mix";
 
-/// The part that no main job runs.
+/// The name of the part for the seeded bugs. The main job never runs it, but can add an earlier result.
 const MATRIX: &str = "matrix";
 
-/// Why there is no part `prove`.
+/// The explanation for skipping the part `prove`.
 const NO_PROOF: &str = "the proof for every size, because z3 is not installed";
 
 impl Runner {
@@ -71,8 +72,8 @@ impl Runner {
         self.guarantees.push(row);
     }
 
-    /// The parts that only compute. They open no file and start no program, so they can run beside
-    /// [`Runner::processes`]: a child process would share their file locks until it has started.
+    /// Runs the parts that only compute. They can run beside [`Runner::processes`] because they open no file
+    /// and start no program. A child process would share their file locks until it has started.
     fn searches(&mut self) {
         let checks = "Membership changes end: once the faults stop, the replacement of a replica is finished \
                       or undone. Their safety is checked by `check`, `mix` and `prove`.";
@@ -103,12 +104,12 @@ impl Runner {
         let checks = "The model checker itself: it must find each of many bugs that are put into the \
                       protocol, one at a time.";
         let rest = "the bugs that show only in larger scopes".to_owned();
-        self.run_sample(Task::whole("mutants", checks), rest, |report| {
+        self.run_sample(Task::non_exhaustive("mutants", checks), rest, |report| {
             Ok(model::mutants(&scopes, report))
         });
     }
 
-    /// The parts with real processes, which mostly wait for timers and disks.
+    /// Runs the parts with real processes, which mostly wait for timers and disks.
     fn processes(&mut self, data_dir: &Path) {
         let on_step = if self.flags.verbose {
             recorded::print_step
@@ -117,7 +118,7 @@ impl Runner {
         };
         let checks = "Three real processes, whose leader gets kill -9. Writes must go on, and the client \
                       must read its write from a follower and from the restarted node.";
-        self.run(Task::whole("kills", checks), |report| {
+        self.run(Task::non_exhaustive("kills", checks), |report| {
             let part = recorded::failover(&data_dir.join("failover"), KILLS, on_step)?;
             report.texts.push(("Failovers".to_owned(), part.text.clone()));
             Ok(part)
@@ -126,7 +127,7 @@ impl Runner {
                       rolling restart. Each step that they record must be the one that the model takes.";
         // These scopes only add to a statistic of which edges were visited.
         let compared = found(if self.flags.long { &COMPARED } else { &[] });
-        self.run(Task::whole("lifecycle", checks), |report| {
+        self.run(Task::non_exhaustive("lifecycle", checks), |report| {
             let part = recorded::lifecycle(&data_dir.join("lifecycle"), &compared, on_step)?;
             let title = "What processes recorded, and which edges they visited".to_owned();
             report.texts.push((title, part.text.clone()));
@@ -134,7 +135,8 @@ impl Runner {
         });
     }
 
-    /// Runs the searches, and returns the processes that have run meanwhile.
+    /// Runs the searches beside the parts with real processes. Returns a runner with the results of the
+    /// latter.
     fn searches_beside_processes(&mut self, data_dir: &Path) -> Runner {
         let mut processes = Runner::new(self.flags);
         // Tables and steps are printed line by line, and must not mix.
@@ -163,7 +165,7 @@ impl Runner {
         let states = number(mix::STATES_SHORT);
         let rest = format!("the pairs with over {states} states, and most random paths");
         let is_long = self.flags.long;
-        self.run_sample(Task::whole(MIX, checks), rest, |report| {
+        self.run_sample(Task::non_exhaustive(MIX, checks), rest, |report| {
             mix::mix(is_long, &data_dir.join("mix"), report)
         });
     }
@@ -189,7 +191,7 @@ impl Runner {
             scopes: scopes.iter().map(|scope| (*scope).to_owned()).collect(),
             ..TraceSelection::default()
         };
-        self.run_sample(Task::whole("replay", checks), rest, |report| {
+        self.run_sample(Task::non_exhaustive("replay", checks), rest, |report| {
             replay::replay(selection, data_dir, report)
         });
     }
@@ -201,7 +203,7 @@ impl Runner {
         let rest = format!("{} of {all} clusters", all - SEEDS_SHORT.count());
         let seeds = if self.flags.long { SEEDS } else { SEEDS_SHORT };
         let compared = self.flags.long.then(|| found(&COMPARED));
-        self.run_sample(Task::whole("simulate", checks), rest, |report| {
+        self.run_sample(Task::non_exhaustive("simulate", checks), rest, |report| {
             let part = simulate::simulate_some(seeds, compared.as_deref())?;
             let title = "Simulated clusters".to_owned();
             report.texts.push((title, part.text.clone()));
@@ -233,7 +235,7 @@ pub fn run(
     junit: Option<&Path>,
 ) -> anyhow::Result<bool> {
     if let Some(dir) = page_dir {
-        // Now, and not after minutes.
+        // Fail now if the directory cannot be created, and not after minutes of work.
         fs::create_dir_all(dir).with_context(|| format!("cannot create {}", dir.display()))?;
     }
     machine::allow_open_files();
@@ -273,7 +275,8 @@ fn checked_scopes(is_long: bool) -> Vec<Scope> {
     }
 }
 
-/// The scopes that could be exhausted, and are neither `checked` nor of a guarantee.
+/// Says how many scopes are left out: those that could be searched completely, but are neither `checked` nor
+/// part of a guarantee.
 fn larger_scopes(checked: &[Scope]) -> String {
     let is_checked = |scope: &Scope| checked.iter().any(|it| it.name == scope.name);
     let larger = scopes::of(ScopeSet::Full)
@@ -282,7 +285,7 @@ fn larger_scopes(checked: &[Scope]) -> String {
     format!("{} larger scopes", larger.count())
 }
 
-/// The scopes that are named in this program.
+/// Looks up built-in scopes by name. Panics if one does not exist.
 pub fn found(names: &[&str]) -> Vec<Scope> {
     let find = |name: &&str| scopes::find(name).expect("the scope exists");
     names.iter().map(find).collect()

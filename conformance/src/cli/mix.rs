@@ -17,13 +17,13 @@ use katakv_replay::harness;
 use std::path::Path;
 use std::time::Duration;
 
-/// The short run gives up a pair after so many states.
+/// The short run stops searching a pair of features after this many states.
 pub const STATES_SHORT: usize = 5_000;
 
-/// So many steps are shown in place of an empty path.
+/// How many steps of a run without faults are shown if a finding's path is empty.
 const FIRST_STEPS: usize = 24;
 
-/// It is bounded by work and not by time, so every machine gets the same result.
+/// Runs the part `mix`. It is bounded by work and not by time, so every machine gets the same result.
 pub fn mix(is_long: bool, data_dir: &Path, report: &mut Report) -> anyhow::Result<Part> {
     let (scopes, states_max, replayed) = match is_long {
         true => (2_400, usize::MAX, 64),

@@ -63,7 +63,7 @@ pub fn main() -> ExitCode {
     let args = Args::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     let junit = args.junit.as_deref();
     let name = matches.subcommand_name().unwrap_or("main job");
-    // Whatever ends a check early, the reader of the file must not find an earlier success there.
+    // If an error ends a check early, write it to the JUnit file, so that no earlier success remains there.
     let failed = |error: &anyhow::Error| {
         let case = Case::new(name, Verdict::Fails, format!("{error:#}"));
         // The error may be that this very file cannot be written.
@@ -80,7 +80,7 @@ pub fn main() -> ExitCode {
     exit_code(result.inspect_err(failed))
 }
 
-/// An error is printed.
+/// The exit code for `result`. Prints the error, if there is one.
 pub fn exit_code(result: anyhow::Result<Verdict>) -> ExitCode {
     match result {
         Ok(verdict) => check::exit_code([verdict]),
@@ -102,7 +102,7 @@ fn run(command: Command, name: &str, junit: Option<&Path>) -> anyhow::Result<Ver
             job,
             matrix,
         } => {
-            // Read first: everything else takes minutes.
+            // Read the matrix first, so that a bad file fails before the main job takes minutes.
             let matrix = matrix.map(|file| Matrix::read(&file)).transpose()?;
             return main_job::run(job, Some(&directory), matrix.as_ref(), junit).map(Verdict::of);
         }

@@ -100,7 +100,8 @@ fn summary(reports: &[ScopeReport]) -> String {
     text
 }
 
-/// A search that has found nothing wrong before memory ran out says nothing about the protocol.
+/// Blames the machine in the summary of `part` if memory ran out before its search found anything wrong. Such
+/// a search says nothing about the protocol.
 pub fn unless_cut_off(mut part: Part, worst: Option<Verdict>, has_lacked_memory: bool) -> Part {
     if worst == Some(Verdict::NotExhausted) && has_lacked_memory {
         part.summary = format!("{}: too little memory. {}", PartResult::TROUBLE, part.summary);
@@ -117,7 +118,8 @@ fn refinement(reports: &[ScopeReport]) -> String {
     )
 }
 
-/// The scopes that fail, unless they are printed already; the verdict on each property; and the counterexamples.
+/// The detailed report: the failed scopes, unless they are printed already, the verdict on each property, and
+/// the counterexamples.
 fn text(reports: &[ScopeReport], are_printed: bool) -> String {
     let failed = reports.iter().filter(|report| !are_printed && !report.passes());
     let failed: String = failed.map(|report| table::scope(report) + "\n").collect();
@@ -232,7 +234,7 @@ pub fn mutants(scopes: &[Scope], report: &mut Report) -> Part {
     unless_cut_off(part, Some(worst), watchdog::has_lacked_memory())
 }
 
-/// One for each core.
+/// The number of threads for a search: one for each core.
 pub fn threads() -> usize {
     std::thread::available_parallelism().map_or(1, |cores| cores.get())
 }

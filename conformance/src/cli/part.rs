@@ -28,14 +28,15 @@ pub(super) fn next_steps(file: &Path, flags: &str, page: Option<&Path>) -> Strin
 /// The result of one check.
 #[derive(Default)]
 pub struct Part {
-    /// All of it, for reading.
+    /// The full result as text.
     pub text: String,
-    /// What came out, for the verdict of the main job. Its reader knows Raft, and has not read the manual.
+    /// A summary of the result, for the verdict of the main job. Its reader knows Raft, and has not read the
+    /// manual.
     pub summary: String,
     /// What was checked, in half a line. The main job prints it if the check holds.
     pub brief: String,
     pub holds: bool,
-    /// All of it as an object, for programs.
+    /// The full result as a JSON object.
     pub json: Value,
 }
 
@@ -69,7 +70,8 @@ impl Part {
         Case::new(name, self.verdict(), format!("{}\n{}", self.summary, self.text))
     }
 
-    /// One case for each generated test that the check has listed. The check itself is a case unless those tell its result.
+    /// One test case for each generated test that the check has listed. The check itself gets a case too,
+    /// unless those cases already show its result.
     pub(super) fn cases(&self, name: &str) -> Vec<Case> {
         let of_replay = self.json.get("replay");
         let tests = of_replay.unwrap_or(&self.json)["tests"].as_object();

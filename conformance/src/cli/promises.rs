@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// How long a search takes that has no other bound.
+/// The duration of a search that has neither `--seconds` nor `--steps`.
 const SECONDS: u64 = 60;
 
 #[derive(Debug, clap::Args)]
@@ -58,7 +58,7 @@ pub struct Promises {
     port: u16,
 }
 
-/// A value that is no JSON is a text.
+/// Parses `NAME=VALUE`. A value that is not valid JSON is taken as a string.
 fn setting(text: &str) -> Result<(String, Value), &'static str> {
     let (name, value) = text.split_once('=').ok_or("write a name, `=`, and a value")?;
     Ok((name.to_owned(), value.parse().unwrap_or_else(|_| value.into())))
@@ -78,7 +78,7 @@ impl Promises {
         self.promises || self.replay.is_some()
     }
 
-    /// Returns whether nothing was found.
+    /// Runs the search or the replay, and reports the verdict. Returns whether it passes.
     pub(super) fn run(&self, shared: &Shared<'_>) -> anyhow::Result<bool> {
         let seconds = self.seconds.or(self.steps.is_none().then_some(SECONDS));
         let plan = Plan {

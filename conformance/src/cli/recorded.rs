@@ -21,7 +21,8 @@ pub fn failover(data_dir: &Path, kills: usize, on_step: fn(&str)) -> anyhow::Res
         .map_err(|error| with_logs(data_dir, error))?;
     let json = json!({"unavailable_ms": unavailable_ms, "validated": report});
     unavailable_ms.sort();
-    let (median, worst) = (unavailable_ms[kills / 2], unavailable_ms[kills - 1]);
+    let median = unavailable_ms[kills / 2];
+    let worst = unavailable_ms[kills - 1];
     let mut summary = format!("Writes were unavailable for {median} ms");
     if kills > 1 {
         summary += &format!(" (median), {worst} ms (worst) after {kills} kills");

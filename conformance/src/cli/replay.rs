@@ -29,7 +29,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use tabular::{Table, row};
 
-/// So many traces come from `generate`, and not from a person.
+/// A file with at least this many traces is assumed to come from `generate`, and not from a person.
 const GENERATED_MIN: usize = 500;
 
 pub const DIVERGENCE_FILE: &str = "divergence.json";
@@ -52,7 +52,8 @@ pub fn generate(scope: Scope, output: &Path) -> anyhow::Result<Part> {
 
 /// Replays traces on real nodes below `data_dir`. The report gets the edges that were taken.
 pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -> anyhow::Result<Part> {
-    let (binary, files) = (selection.binary.as_deref(), machine::allow_open_files());
+    let binary = selection.binary.as_deref();
+    let files = machine::allow_open_files();
     if let Some(binary) = binary {
         let name = binary.display();
         let process = Process::start(binary).with_context(|| {
@@ -156,7 +157,7 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
     let mut text: String = told.map(|sentence| format!("{sentence}\n")).collect();
     let started = Instant::now();
     let progress = ParallelProgress::new(traces.len(), "traces");
-    // A node often waits for its own threads. Then another cluster has the core.
+    // Run up to two clusters per core, because a node often waits for its own threads.
     let clusters = machine::clusters(2 * threads(), files, free_bytes(data_dir).unwrap_or(u64::MAX));
     let replayed = harness::replay_on(binary, &traces, data_dir, clusters, |done| progress.show(done));
     progress.clear();
@@ -200,7 +201,8 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
     Ok(failing_if(&violated, part))
 }
 
-/// A folder of traces may also hold their pictures and notes, but a trace with another extension must not go unnoticed.
+/// Prints a note for each file in `folder` that is not read. The folder may hold pictures and notes, but a
+/// trace with the wrong extension must not go unnoticed.
 fn name_skipped_files(folder: &Path) -> anyhow::Result<()> {
     let read = katakv_model_trace::file::files(folder)?;
     for entry in fs::read_dir(folder)? {
@@ -215,7 +217,7 @@ fn name_skipped_files(folder: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Nodes that agree with the model do not pass if the model has `violated` a property.
+/// Makes `part` fail if the model has `violated` a property, even though the nodes agree with the model.
 fn failing_if(violated: &[String], mut part: Part) -> Part {
     if part.holds && !violated.is_empty() {
         part.holds = false;
@@ -252,7 +254,8 @@ fn server_traces(
     Ok(traces.iter().filter_map(with_setup).collect())
 }
 
-/// What the trace with this number claims, unless it has only looked for a state. Nodes take its steps, and evaluate no expression.
+/// Describes the property that the trace with this number was found for, unless it only leads to a wanted
+/// state. The nodes take the trace's steps, but evaluate no expression.
 fn claim((number, Claimed { trace, claim }): (usize, &Claimed)) -> Option<String> {
     let question = (claim.question.as_ref()).filter(|it| !matches!(it, Question::Find(_)))?;
     let mut text = format!("Trace {number} was found for the property: {question}.");
@@ -263,7 +266,7 @@ fn claim((number, Claimed { trace, claim }): (usize, &Claimed)) -> Option<String
     Some(text)
 }
 
-/// Shrinks the one of `traces` that diverges, and saves it. What the part says about that follows `text`.
+/// Shrinks the one of `traces` that diverges, and saves it. The text of the returned part begins with `text`.
 pub fn diverged(
     binary: Option<&Path>,
     traces: &[Trace],
@@ -291,7 +294,8 @@ pub fn diverged(
     })
 }
 
-/// The scopes of `traces` whose edges are counted. That needs the whole graph, which may be too large for a few traces.
+/// The scopes of `traces` whose edges are counted. Counting needs the whole state graph, which may be too
+/// large to build for a few traces.
 fn counted_scopes(traces: &[Trace]) -> anyhow::Result<Vec<Scope>> {
     let mut by_scope: BTreeMap<&str, usize> = BTreeMap::new();
     for trace in traces {

@@ -14,12 +14,13 @@ const HEAD: i32 = 110;
 /// How far apart the lanes are, and where the first one is.
 const LANE: i32 = 74;
 const FIRST_LANE: i32 = 90;
-/// How many letters of a description fit beside the lanes.
+/// How many characters of a description fit on a line beside the lanes.
 const LETTERS: usize = 110;
 const TEXT: i32 = 760;
 
 pub fn picture(run: &Run) -> String {
-    let (nodes, events) = (run.plan.nodes, events(run));
+    let nodes = run.plan.nodes;
+    let events = events(run);
     let machines = nodes + 3;
     let texts: Vec<Vec<String>> = events.iter().map(|event| wrap(&event.text, LETTERS)).collect();
     let mut tops = vec![HEAD];
@@ -38,7 +39,8 @@ pub fn picture(run: &Run) -> String {
     }
     for fault in &run.plan.faults {
         let after = |time| tops[events.partition_point(|event| event.time < time)];
-        let (top, end) = (after(fault.begins), after(fault.ends));
+        let top = after(fault.begins);
+        let end = after(fault.ends);
         for machine in machines_of(fault, nodes, machines) {
             let at: Point = (lane(machine) - 6, top);
             svg.rect("class=\"violations\"", at, 12, (end - top).max(LINE));
@@ -69,7 +71,7 @@ pub fn picture(run: &Run) -> String {
 }
 
 fn draw_operation(svg: &mut Svg, run: &Run, operation: &Operation, y: i32) {
-    // Even clients are in the first application: see `cluster`.
+    // Clients with even numbers run on the first application machine: see `cluster`.
     let from = lane(run.plan.nodes + 1 + (operation.client % 2) as usize);
     let answered = match &operation.answer {
         Some(Ok(Answer::Written(written))) => Some(written.node),
@@ -87,7 +89,7 @@ fn lane(machine: usize) -> i32 {
     FIRST_LANE + LANE * machine as i32
 }
 
-/// Where a fault is drawn.
+/// The machines in whose lanes `fault` is drawn.
 fn machines_of(fault: &Fault, nodes: usize, machines: usize) -> Vec<usize> {
     match fault.kind {
         FaultKind::Blackout => (0..nodes).collect(),

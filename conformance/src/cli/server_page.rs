@@ -4,7 +4,7 @@ use katakv_model_trace::Trace;
 use katakv_model_ui::diagram::{self, TraceSteps};
 use katakv_simulation::replay::Divergence;
 
-/// So many recorded steps are drawn.
+/// How many of the last recorded steps are drawn.
 const STEPS: usize = 60;
 
 /// Shows what is wrong, the faults, the model's steps, the replicas' last steps, and the whole timeline.

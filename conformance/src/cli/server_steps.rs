@@ -18,7 +18,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::Instant;
 
-/// For so many traces of the plain replay, one gets server steps, and one long walk is added.
+/// For every this many traces of the plain replay, one is replayed with server steps, and one long walk is
+/// added.
 const ONE_OF: usize = 500;
 
 /// Chooses what to replay with server steps, given the `traces` of the plain replay and the schedules of their file.

@@ -73,7 +73,7 @@ pub fn count(skipped: impl IntoIterator<Item = SkipReason>) -> BTreeMap<SkipReas
     counts
 }
 
-/// The counts by the JSON key of each reason, which is its text in 0.8.0.
+/// The counts as a JSON object. Each reason's key is the text that it had in release 0.8.0.
 pub fn json(counts: &BTreeMap<SkipReason, usize>) -> Value {
     let key = |reason: &SkipReason| match reason {
         SkipReason::NeedlessInput => {

@@ -1,4 +1,4 @@
-//! The model of the server's own rules that belongs to a guarantee.
+//! Searches the model of the server's own rules that belongs to a guarantee.
 
 use super::part::number;
 use katakv_model_actors::scopes::Guarantee;
@@ -7,7 +7,7 @@ use katakv_model_process::terminal::Progress;
 use katakv_model_search::check::Verdict;
 use serde_json::{Value, json};
 
-/// The result of one such model.
+/// The result of searching one model of the server's rules.
 pub struct Searched {
     pub subject: Subject,
     pub outcome: Outcome,
@@ -34,7 +34,7 @@ impl Searched {
             .map_or(Verdict::NotExhausted, Verdict::of)
     }
 
-    /// Whether the model has broken a rule that is about `liveness`, or else one that is about safety.
+    /// Whether the search has found a violation: of liveness if `liveness` is true, and of safety otherwise.
     pub fn violates(&self, liveness: bool) -> bool {
         match &self.outcome.finding {
             Finding::Violated(found) => self.subject.liveness().contains(&found.property) == liveness,
@@ -43,7 +43,8 @@ impl Searched {
     }
 
     pub fn summary(&self) -> String {
-        let (about, Outcome { states, finding, .. }) = (self.subject.description(), &self.outcome);
+        let about = self.subject.description();
+        let Outcome { states, finding, .. } = &self.outcome;
         format!(
             "In the model of {about} ({} states), {finding}.\n",
             number(*states)

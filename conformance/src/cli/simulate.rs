@@ -21,7 +21,7 @@ use std::ops::RangeInclusive;
 use std::time::Instant;
 use tabular::{Table, row};
 
-/// In the main job, the clients of a cluster make more operations than this, on average.
+/// The main job fails unless the clients average more than this many operations per cluster.
 const OPERATIONS_MIN: usize = 125;
 
 pub fn simulate(selection: &SeedSelection) -> anyhow::Result<Part> {
@@ -74,7 +74,8 @@ pub fn simulate_some(seeds: RangeInclusive<u64>, compared: Option<&[Scope]>) -> 
 }
 
 fn report(findings: Findings, left_out: &LeftOut, compared: Option<&[Scope]>) -> anyhow::Result<Part> {
-    let (simulated, took) = (findings.simulated.as_secs_f64(), findings.took.as_secs_f64());
+    let simulated = findings.simulated.as_secs_f64();
+    let took = findings.took.as_secs_f64();
     let mut summary = format!(
         "{} of {} clusters kept every guarantee, in {} operations of clients.",
         number(findings.runs - findings.failed.len()),
@@ -149,7 +150,7 @@ fn report(findings: Findings, left_out: &LeftOut, compared: Option<&[Scope]>) ->
     }
     let holds = findings.failed.is_empty() && has_checked;
     let failed: Vec<_> = findings.failed.iter().map(as_json).collect();
-    // One of each kind: most of the others have the same cause.
+    // Shrink only one failure for each broken guarantee, since most of the others have the same cause.
     let mut told = BTreeSet::new();
     for run in findings.failed {
         if told.insert(broken_guarantee(&run).to_owned()) {

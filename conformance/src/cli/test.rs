@@ -85,7 +85,7 @@ pub struct Test {
 }
 
 impl Test {
-    /// Returns whether no stage has failed.
+    /// Runs the command `test`, and returns whether it passes.
     pub(super) fn run(&self, junit: Option<&Path>) -> anyhow::Result<bool> {
         if self.promises.is_chosen() {
             return self.promises.run(&Shared {
@@ -96,7 +96,9 @@ impl Test {
                 junit,
             });
         }
-        let (mut holds, mut results, mut tests) = (true, Vec::new(), Vec::new());
+        let mut holds = true;
+        let mut results = Vec::new();
+        let mut tests = Vec::new();
         let is_chosen = |stage: &Stage| self.stages.is_empty() || self.stages.contains(stage);
         for stage in Stage::ALL.into_iter().filter(is_chosen) {
             let name = stage.name().to_owned();
@@ -155,7 +157,8 @@ impl Test {
             ));
         }
         let program = self.program();
-        let (progress, mut passed) = (ParallelProgress::new(cases.count(), "cases"), 0);
+        let progress = ParallelProgress::new(cases.count(), "cases");
+        let mut passed = 0;
         let failure = cases.test(&program, || {
             passed += 1;
             progress.show(passed);
@@ -166,7 +169,10 @@ impl Test {
         result["seconds"] = seconds.into();
         if let Some(failure) = failure? {
             result["result"] = "failed".into();
-            return Ok((Verdict::Fails, self.tell(&failure, &mut result["failure"])));
+            return Ok((
+                Verdict::Fails,
+                self.report_failure(&failure, &mut result["failure"]),
+            ));
         }
         result["result"] = "passed".into();
         let share = self.shard.map_or("", |_| ", a share of those");
@@ -176,8 +182,9 @@ impl Test {
         ))
     }
 
-    /// A failure is told even if its files cannot be written.
-    fn tell(&self, failure: &Failure, json: &mut Value) -> String {
+    /// Saves the files of `failure`, stores its details in `json`, and returns its report. The failure is
+    /// reported even if its files cannot be written.
+    fn report_failure(&self, failure: &Failure, json: &mut Value) -> String {
         *json = failure.json();
         let mut text = format!("FAILED. {failure}");
         match failure.save(&self.output) {

@@ -6,7 +6,7 @@ use katakv_model_actors::Scope;
 use katakv_validate::coverage::{self, NOT_COMPARED, TransitionCounts};
 use serde_json::{Value, json};
 
-/// The comparison, as a table and for programs.
+/// A comparison of recorded steps with the model's edges, as a table and as JSON.
 pub struct VisitedEdges {
     pub text: String,
     pub json: Value,

@@ -1,4 +1,5 @@
-//! `matrix` and `mutate` build wrong code. They need the sources, where Cargo builds and runs `katakv-mutate`.
+//! The commands `matrix` and `mutate`, which build code with deliberate bugs. They need the sources, in which
+//! Cargo builds and runs `katakv-mutate`.
 
 use crate::seeded_bugs::catalog::{self, SeededBug};
 use anyhow::{Context, ensure};
@@ -17,7 +18,7 @@ pub fn bugs(only: &[String], shard: Option<Shard>) -> anyhow::Result<Vec<&'stati
     }
 }
 
-/// Passes on the arguments of this process. Returns whether everything holds.
+/// Runs `katakv-mutate` with the arguments of this process. Returns whether it succeeds.
 pub(super) fn pass_on() -> anyhow::Result<bool> {
     let status = tool(sources())?.args(std::env::args_os().skip(1)).status();
     Ok(status.context(NO_CARGO)?.success())
@@ -36,7 +37,8 @@ fn tool(sources: &Path) -> anyhow::Result<Command> {
         sources.display()
     );
     let mut cargo = Command::new("cargo");
-    // `cargo run` sets these for this program. Some build scripts watch them, and much would be built again.
+    // Remove the variables that `cargo run` has set for this program. Some build scripts watch them, so much
+    // would be rebuilt.
     for (name, _) in std::env::vars_os() {
         if ["CARGO_PKG_", "CARGO_MANIFEST_"]
             .iter()

@@ -24,7 +24,8 @@ pub fn run(
     let runtime = runtime()?;
     let mut processes = Processes::start(data_dir, CHECKPOINT_BYTES)?;
     let unavailable_ms = runtime.block_on(async {
-        let (mut session, mut unavailable_ms) = (Session::default(), Vec::new());
+        let mut session = Session::default();
+        let mut unavailable_ms = Vec::new();
         for round in 0..kills {
             unavailable_ms.push(fail_over(&mut processes, &mut session, round, &mut on_step).await?);
         }
@@ -79,7 +80,7 @@ async fn fail_over(
     Ok(unavailable_ms)
 }
 
-/// Writes until it is acknowledged. If the outcome is unknown, the same value is written again.
+/// Writes `value`, and retries until the write is acknowledged, even after an unknown outcome.
 pub async fn write(
     client: &Client,
     session: &mut Session,
@@ -97,7 +98,8 @@ pub async fn write(
     }
 }
 
-/// Reads under the session until this very node has answered: it may have to start and catch up first.
+/// Repeats a session read until `node` itself answers it, since the node may have to start and catch up
+/// first.
 async fn read_from(
     processes: &Processes,
     session: &mut Session,

@@ -19,14 +19,14 @@ pub use nodes::Processes;
 use katakv_core::{NodeId, REPLICAS};
 use std::time::Duration;
 
-/// After this time something hangs. No test depends on how long anything takes.
+/// A step that takes longer than this counts as a hang. No test depends on how long anything takes.
 const HANG_TIMEOUT: Duration = Duration::from_secs(30);
 
 fn node_ids() -> impl DoubleEndedIterator<Item = NodeId> {
     (0..REPLICAS as u8).map(NodeId)
 }
 
-/// For clients, which need one thread.
+/// A single-threaded runtime, which is enough for the clients.
 pub fn runtime() -> std::io::Result<tokio::runtime::Runtime> {
     tokio::runtime::Builder::new_current_thread().enable_all().build()
 }

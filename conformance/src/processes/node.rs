@@ -12,10 +12,11 @@ use std::path::PathBuf;
 
 const CLUSTER: ClusterId = ClusterId(1);
 
-/// Several on any machine, so that their iterations mix in the event log.
+/// Every node has several workers, even on a small machine, so that their iterations interleave in the event
+/// log.
 const WORKERS: NonZeroUsize = NonZeroUsize::new(3).unwrap();
 
-/// What a process is told, as JSON in its one argument.
+/// The settings of a node's process, which it gets as JSON in its one argument.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct NodeProcess {
     pub id: NodeId,
@@ -30,7 +31,7 @@ impl NodeProcess {
     pub fn config(&self) -> ServerConfig {
         let mut config = ServerConfig::new(CLUSTER, self.id, self.addresses, self.data.clone());
         config.checkpoint_bytes = self.checkpoint_bytes;
-        // It writes little, and must do so on a small disk, too.
+        // Reserve no space. The node writes little, and must run on a small disk too.
         config.disk_reserve_bytes = 0;
         config.workers = WORKERS;
         config.record = Some(EventLogConfig {
@@ -40,7 +41,7 @@ impl NodeProcess {
         config
     }
 
-    /// Serves until its parent stops it, or ends.
+    /// Serves until the parent process stops this one, or exits.
     pub fn run(&self) -> anyhow::Result<()> {
         tracing_subscriber::fmt()
             .with_writer(io::stderr)

@@ -53,7 +53,7 @@ impl Processes {
         Client::with_nodes(self.nodes.addresses, options)
     }
 
-    /// Starts a node that does not run, with the directory that it had.
+    /// Starts a stopped node with its existing data directory.
     pub fn restart(&mut self, id: NodeId) -> anyhow::Result<()> {
         let program = std::env::current_exe().context("this program's own file is gone")?;
         let mut command = Command::new(program);
@@ -74,7 +74,7 @@ impl Processes {
         Ok(())
     }
 
-    /// A node that does not run loses its disk, and is rebuilt.
+    /// Deletes the data of a stopped node, and prepares the node for a rebuild.
     pub fn rebuild(&self, id: NodeId) -> anyhow::Result<()> {
         let config = self.node(id).config();
         fs::remove_dir_all(&config.data).context("cannot remove a node's disk")?;

@@ -13,7 +13,7 @@ const FILE: &str = "divergence.json";
 /// The trace, and how model and nodes diverge on it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShrunkDivergence {
-    /// Whether two more replays of it lead to the same divergence, letter by letter.
+    /// Whether two more replays of the trace lead to exactly the same divergence.
     pub reproducible: bool,
     /// The difference, in one line.
     pub mismatch: String,
@@ -23,8 +23,8 @@ pub struct ShrunkDivergence {
 }
 
 impl ShrunkDivergence {
-    /// Shrinks a trace that diverges on nodes below `nodes`, and leaves the result in `output`: this as JSON,
-    /// the trace as a file for `replay --traces`, and its page.
+    /// Shrinks a trace that diverges on nodes below `nodes`. Writes three files into `output`: the
+    /// `ShrunkDivergence` as JSON, the trace for `replay --traces`, and its page.
     pub(super) fn save(trace: &Trace, nodes: &Path, output: &Path) -> anyhow::Result<()> {
         let shortest = shrink(trace, &nodes.join("shrink"));
         let file = output.join("shortest.json");
@@ -49,7 +49,8 @@ impl ShrunkDivergence {
     }
 }
 
-/// The difference in full, without the nodes' directory, which is another one each time.
+/// Replays `traces`, and returns the full text of the difference, if any. Removes the nodes' directory from
+/// the text, because it differs between replays.
 fn mismatch(traces: &[Trace], nodes: &Path) -> Option<String> {
     let divergence = replay(traces, nodes, 1, |_| {}).err()?;
     Some(

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use std::fs;
 use std::path::Path;
 
-/// The file that says how many seeds it took.
+/// The file that records how many seeds the simulation needed to find a failure.
 pub const SEEDS_FILE: &str = "seeds";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]

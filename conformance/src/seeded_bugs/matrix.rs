@@ -13,7 +13,7 @@ use std::path::Path;
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Matrix {
     pub seconds: f64,
-    /// Those that have looked for the bugs.
+    /// The layers that have looked for the bugs.
     pub layers: Vec<Layer>,
     pub rows: Vec<Row>,
 }
@@ -22,7 +22,7 @@ pub struct Matrix {
 pub struct Row {
     pub bug: String,
     pub description: String,
-    /// Empty if the bug survives.
+    /// The layers that have caught the bug. Empty if the bug survives.
     pub caught_by: Vec<Layer>,
     pub shortest: Option<ShrunkDivergence>,
     /// How many clusters were simulated until one failed.
@@ -30,7 +30,7 @@ pub struct Row {
 }
 
 impl Row {
-    /// The bug is caught, and its shortest trace shows it each time.
+    /// Whether the bug is caught, and its shortest trace, if any, reproduces it each time.
     fn holds(&self) -> bool {
         !self.caught_by.is_empty()
             && self
@@ -95,8 +95,8 @@ impl Matrix {
 
     /// The matrix as the report page shows it.
     pub fn for_report(&self) -> report::SeededBugs {
-        // A page is named after its bug, so it must be one of ours. An old trace may no longer be a path of
-        // the model.
+        // A page's file is named after its bug, so accept only names from the catalog. Also skip an old trace
+        // that is no longer a path of the model.
         let has_page =
             |row: &Row, trace| ALL.iter().any(|bug| bug.name == row.bug) && TraceSteps::of(trace).is_ok();
         let rows = self.rows.iter().map(|row| report::SeededBug {

@@ -20,8 +20,8 @@ pub const REPLAYED: [&str; 8] = [
     "move-joint",
 ];
 
-/// The scopes that recorded steps are compared with, besides the replayed ones: what only they have are
-/// leadership transfers, linearizable reads and lost disks.
+/// The scopes that recorded steps are compared with, besides the replayed ones. They add leadership
+/// transfers, linearizable reads and lost disks.
 pub const COMPARED: [&str; 3] = ["transfer", "reads", "rebuild-damage"];
 
 #[derive(Clone, Copy, Debug, clap::Args)]
@@ -48,7 +48,8 @@ pub struct Output {
     pub json: bool,
 }
 
-/// These select other traces than the generated tests. Beside one of them, clap would not ask for `--generated`.
+/// The flags that select traces other than the generated tests. Flags that require `--generated` must also
+/// conflict with these, or clap would drop that requirement when one of these is given.
 const NOT_GENERATED: [&str; 6] = ["scopes", "with", "traces", "expect", "trace", "servers"];
 
 /// Which traces are replayed.

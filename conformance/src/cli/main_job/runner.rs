@@ -20,14 +20,14 @@ pub(super) struct Task {
     pub(super) name: &'static str,
     /// What the part checks, for a reader who knows Raft and nothing of KataKV.
     pub(super) checks: &'static str,
-    /// What belongs to the part, and will not run.
+    /// The checks of this part that will not run.
     pub(super) left_out: Option<String>,
     /// Whether the part visits every state within its bounds, or is a proof. Only such a part is said to hold.
     pub(super) is_exhaustive: bool,
 }
 
 impl Task {
-    pub(super) fn whole(name: &'static str, checks: &'static str) -> Task {
+    pub(super) fn non_exhaustive(name: &'static str, checks: &'static str) -> Task {
         Task {
             name,
             checks,
@@ -39,7 +39,7 @@ impl Task {
     pub(super) fn exhaustive(name: &'static str, checks: &'static str) -> Task {
         Task {
             is_exhaustive: true,
-            ..Task::whole(name, checks)
+            ..Task::non_exhaustive(name, checks)
         }
     }
 }
@@ -50,7 +50,7 @@ pub(super) struct Finished {
     pub(super) brief: String,
     pub(super) text: String,
     pub(super) took: Duration,
-    /// All that the part has found, for programs.
+    /// The part's full result as JSON.
     pub(super) details: Value,
     pub(super) cases: Vec<Case>,
 }
@@ -73,14 +73,14 @@ impl Runner {
         }
     }
 
-    /// With `--json`, stdout gets nothing but the JSON.
+    /// Prints `text` to stdout, or to stderr with `--json`, so that stdout gets nothing but the JSON.
     pub(super) fn print(&self, text: &str) {
         // A search on another thread may be showing its progress on this line.
         Progress::new().clear();
         if self.flags.json { note(text) } else { say(text) }
     }
 
-    /// A part that cannot run does not hold.
+    /// Runs one part, and prints and records its result. A part that cannot run counts as failed.
     pub(super) fn run(&mut self, task: Task, run: impl FnOnce(&mut Report) -> anyhow::Result<Part>) {
         if self.flags.verbose {
             self.print(&verdict::title(&task));
@@ -112,12 +112,12 @@ impl Runner {
             details: part.json,
             cases,
         };
-        // One call, so that the other thread prints nothing in between.
+        // Print with one call, so that the other thread prints nothing in between.
         self.print(&verdict::of_part(&task, &finished, self.flags.verbose));
         self.finished.push(finished);
     }
 
-    /// A task for a part of which the short run takes a sample, and leaves out `rest`.
+    /// Runs a part of which the short run takes only a sample. `rest` describes what the sample leaves out.
     pub(super) fn run_sample(
         &mut self,
         task: Task,
@@ -146,7 +146,8 @@ impl Runner {
         violations
     }
 
-    /// The guarantees come first, so a later part may violate a property of one that was said to hold.
+    /// Marks a guarantee as failed if any part has found one of its properties violated. The guarantees are
+    /// checked first, so a later part may contradict one that was reported to hold.
     pub(super) fn withdraw_violated_guarantees(&mut self) {
         let violations = self.violations();
         for Guarantee { name, properties, .. } in &GUARANTEES {

@@ -19,7 +19,8 @@ fn runner(is_long: bool) -> Runner {
 
 /// The lines and the conclusion of what `job` has run.
 fn text(job: Runner, has_proof: bool) -> String {
-    let line = |part: &Finished| of_part(&Task::whole(part.result.name, "Something."), part, false) + "\n";
+    let line =
+        |part: &Finished| of_part(&Task::non_exhaustive(part.result.name, "Something."), part, false) + "\n";
     let lines = String::from_iter(job.finished.iter().map(line));
     let parts = Vec::from_iter(job.finished.into_iter().map(|part| part.result));
     lines + &conclusion(&job.guarantees, &parts, job.flags.long, has_proof)
@@ -38,7 +39,7 @@ fn part(holds: bool) -> anyhow::Result<Part> {
 fn with_sample(is_long: bool) -> Runner {
     let mut job = runner(is_long);
     let rest = "9 of 10 clusters".to_owned();
-    job.run_sample(Task::whole("simulate", ""), rest, |_| part(true));
+    job.run_sample(Task::non_exhaustive("simulate", ""), rest, |_| part(true));
     job
 }
 
@@ -46,7 +47,8 @@ fn with_sample(is_long: bool) -> Runner {
 fn a_part_has_one_line_unless_it_fails_or_is_to_be_explained() {
     let mut part = with_sample(false).finished.remove(0);
     part.took = Duration::from_secs(7);
-    let [sample, search] = [Task::whole, Task::exhaustive].map(|task| task("simulate", "Something."));
+    let [sample, search] =
+        [Task::non_exhaustive, Task::exhaustive].map(|task| task("simulate", "Something."));
     assert_eq!(
         of_part(&sample, &part, false),
         "simulate          passes    7 s  one run"
@@ -131,7 +133,7 @@ fn the_long_run_may_still_leave_out_the_proof_the_syncs_and_the_largest_scopes()
     let mut job = runner(true);
     let task = Task {
         left_out: Some(larger_scopes(&checked_scopes(true))),
-        ..Task::whole("check", "")
+        ..Task::non_exhaustive("check", "")
     };
     job.run(task, |_| part(true));
     let long = text(job, true);
@@ -150,9 +152,11 @@ fn the_long_run_may_still_leave_out_the_proof_the_syncs_and_the_largest_scopes()
 #[test]
 fn the_conclusion_names_the_parts_that_fail_or_cannot_run() {
     let mut job = with_sample(false);
-    job.run(Task::whole("mutants", ""), |_| part(false));
-    job.run(Task::whole("replay", ""), |_| anyhow::bail!("no such trace"));
-    job.run(Task::whole("kills", ""), |_| {
+    job.run(Task::non_exhaustive("mutants", ""), |_| part(false));
+    job.run(Task::non_exhaustive("replay", ""), |_| {
+        anyhow::bail!("no such trace")
+    });
+    job.run(Task::non_exhaustive("kills", ""), |_| {
         Err(Failure("wrong answer".into()).into())
     });
     assert_eq!(job.finished.last().unwrap().result.summary, "wrong answer");
@@ -185,7 +189,7 @@ fn no_guarantee_holds_whose_property_a_later_part_has_found_violated() {
     assert_eq!(safety(&mut job), ["holds"; 3]);
     job.report.checked[0].violated = vec!["exactly once", "log matching"];
     assert_eq!(safety(&mut job), ["VIOLATED in base", "holds", "holds"]);
-    job.run(Task::whole(MIX, ""), |_| {
+    job.run(Task::non_exhaustive(MIX, ""), |_| {
         let json = json!({"findings": [{"property": "no silent loss"}]});
         Ok(Part { json, ..part(false)? })
     });
@@ -214,10 +218,10 @@ fn the_commands_to_try_next_are_those_of_the_readme() {
 fn the_page_of_a_run_links_to_the_counterexamples() {
     let scopes = found(&["heartbeats"]);
     let mut job = runner(false);
-    job.run(Task::whole("check", ""), |report| {
+    job.run(Task::non_exhaustive("check", ""), |report| {
         Ok(model::check(&scopes, report, false))
     });
-    job.run(Task::whole("mutants", ""), |report| {
+    job.run(Task::non_exhaustive("mutants", ""), |report| {
         Ok(model::mutants(&scopes, report))
     });
     let directory = tempfile::tempdir().unwrap();
@@ -278,7 +282,7 @@ fn a_matrix_of_one_seeded_bug_is_not_whole() {
 fn trouble_with_the_machine_is_no_verdict_and_a_missing_proof_is_skipped() {
     let on_full_disk = || {
         let mut job = runner(false);
-        job.run(Task::whole("kills", ""), |_| {
+        job.run(Task::non_exhaustive("kills", ""), |_| {
             Err(std::io::Error::from(rustix::io::Errno::NOSPC).into())
         });
         job

@@ -11,13 +11,13 @@ use tabular::{Table, row};
 
 const COLUMNS: usize = 100;
 
-/// The words that the lines of the parts need.
+/// Defines the terms that the parts' result lines use.
 pub const INTRODUCTION: &str = "\
 KataKV's three guarantees come first. The model checks them in scopes: small clusters with bounds on
 elections, writes and faults. A part \"holds\" if it is exhaustive or proved, and \"passes\" otherwise.
 ";
 
-/// The further words that `--verbose` needs.
+/// Defines the further terms that the output of `--verbose` uses.
 pub const BACKGROUND: &str = "\
 KataKV replicates by a variant of Raft, and calls a term an epoch. The model runs the servers' own
 protocol code. Below its tables, each part says what it has checked and what came out.
@@ -151,7 +151,7 @@ fn how_to_run_the_rest(parts: &[PartResult], is_long: bool) -> String {
     text
 }
 
-/// `text` after `head`, in lines of at most [`COLUMNS`] that begin below each other.
+/// Formats `text` after `head` with a hanging indent, in lines of at most [`COLUMNS`] characters.
 fn hanging(head: &str, text: &str) -> String {
     let lines = Vec::from_iter(text.lines().flat_map(|line| wrap(line, COLUMNS - head.len())));
     format!("{head}{}\n", lines.join(&format!("\n{}", " ".repeat(head.len()))))

@@ -1,5 +1,5 @@
-//! A leader that is no longer one. What it alone has acknowledged may be lost, and every node must say so.
-//! What it acknowledges late must not be lost.
+//! Tests a deposed leader. A write that it acknowledged alone may be lost, and every node must then say so. A
+//! write that it acknowledges late must not be lost.
 
 use super::{WRITES, join_writers, start_writers, wait_until_caught_up, with_long_timeout};
 use crate::processes::failover::write;
@@ -19,7 +19,8 @@ const RECORDING_DELAY: Duration = Duration::from_millis(200);
 /// Longer than an election takes.
 const ELECTION_DELAY: Duration = Duration::from_secs(1);
 
-/// A leader that hears nobody steps down, perhaps before it gets the write. Then the write is tried again.
+/// How often to try a write at a lone leader. A leader that hears no follower steps down, perhaps before it
+/// gets the write.
 const ATTEMPTS: usize = 20;
 
 /// A leader acknowledges a write while the others are down, and is killed. Then every node must report the
@@ -70,14 +71,14 @@ pub async fn lone_leader(processes: &mut Processes) -> anyhow::Result<EntryId> {
     Ok(at)
 }
 
-/// A node that leads all partitions is paused while clients write. When it resumes, others lead. What it then
-/// reads first from its sockets are acknowledgements of those writes.
+/// Pauses a node that leads all partitions while clients write. When it resumes, other nodes lead, and the
+/// first messages in its sockets are acknowledgements of those writes. Returns the node.
 pub async fn paused_leader(processes: &mut Processes) -> anyhow::Result<NodeId> {
-    // The last node is validated last, when the others are known to have moved on.
+    // Choose the last node. It is validated last, when the others are known to have moved on.
     let leader = NodeId(REPLICAS as u8 - 1);
     let client = processes.client(with_long_timeout(ReadPreference::Follower));
     for partition in Partition::all() {
-        // Where a transfer is not possible now, another node stays the leader.
+        // Ignore errors. If a transfer is not possible now, another node stays that partition's leader.
         let _ = client.transfer_leadership(partition, leader).await;
     }
     let writers = start_writers(processes, WRITES);
@@ -93,8 +94,9 @@ fn others(leader: NodeId) -> impl Iterator<Item = NodeId> {
     node_ids().filter(move |node| *node != leader)
 }
 
-/// The others are stopped cleanly, so that everything they did is recorded. A paused one would find the write
-/// in a socket later.
+/// Has a leader acknowledge a write while the other nodes are down, and returns the leader and the entry. The
+/// others are stopped cleanly, so that everything they did is recorded. A paused node would find the write in
+/// its socket later.
 async fn write_to_lone_leader(
     processes: &mut Processes,
     session: &mut Session,

@@ -1,9 +1,8 @@
-//! One cluster of three real processes through everything that can happen to it, in some seconds: all kinds
-//! of requests, load, `kill -9`, a lost write, a paused leader, a snapshot, a lost disk and a rolling
+//! Puts one cluster of three real processes through everything that can happen to it, in a few seconds: all
+//! kinds of requests, load, `kill -9`, a lost write, a paused leader, a snapshot, a lost disk and a rolling
 //! restart.
 //!
-//! `requests` sends every request that a client can send. `deposed` has the two cases about a leader that is
-//! no longer one.
+//! `requests` sends every request that a client can send. `deposed` has the two cases about a deposed leader.
 
 mod deposed;
 mod requests;
@@ -20,10 +19,11 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
 
-/// So small that logs are compacted all the time. A node that is away for a moment then needs a snapshot.
+/// A checkpoint size so small that logs are compacted all the time. A node that is briefly down then needs a
+/// snapshot.
 const CHECKPOINT_BYTES: u64 = 48 << 10;
 const CLIENTS: usize = 8;
-/// Writes of each client while one node is away. All together they fill several checkpoints.
+/// How many writes each client makes while one node is down. Together they fill several checkpoints.
 const WRITES: usize = 40;
 const VALUE_BYTES: usize = 512;
 
@@ -118,12 +118,13 @@ fn start_writers(processes: &Processes, writes: usize) -> Writers {
             let mut session = Session::default();
             let mut last = None;
             for round in 0..writes {
-                // Two clients a key, so that they see each other's writes.
+                // Two clients share each key, so that they see each other's writes.
                 let key = &keys[(round + number / 2) % keys.len()];
                 let value = format!("{round:VALUE_BYTES$}");
                 last = Some(write(&client, &mut session, key, &value).await?.node);
                 if round % 3 == 0 {
-                    // A node may be down. A wrong answer would be found in the recording.
+                    // Ignore errors, since a node may be down. Validating the recording finds any wrong
+                    // answer.
                     let _ = client.get(&mut session, key.as_str()).await;
                     let _ = client.get_linearizable(&mut session, key.as_str()).await;
                 }

@@ -86,7 +86,8 @@ async fn write_with_ttl(client: &Client, session: &mut Session, key: &str) -> an
 
 /// Scans the keys of all partitions, two a page.
 async fn scan(client: &Client, session: &mut Session) -> anyhow::Result<()> {
-    let (mut cursor, mut found) = (None, Vec::new());
+    let mut cursor = None;
+    let mut found = Vec::new();
     loop {
         let page = client
             .scan(session, "key ", cursor.as_ref(), 2)
