@@ -1,11 +1,11 @@
-//! Charts of how throughput and latency change with the load, as Mermaid source. Where documents are shown,
-//! that is usually drawn.
+//! Charts of how throughput and latency change with the load, as Mermaid source, which most document viewers
+//! can draw.
 
 use super::Report;
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-/// The name of a quantity that can vary, and where a report has it.
+/// The name of a quantity that can vary, and a function that reads it from a report.
 type Axis = (&'static str, fn(&Report) -> u64);
 
 const AXES: [Axis; 4] = [
@@ -15,7 +15,7 @@ const AXES: [Axis; 4] = [
     ("keys", |report| report.keys),
 ];
 
-/// The title of what a chart shows, and how a report has it.
+/// The title of a chart's measurement, and a function that reads it from a report.
 type Measured = (&'static str, fn(&Report) -> f64);
 
 const MEASURED: [Measured; 2] = [

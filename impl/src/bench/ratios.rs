@@ -38,10 +38,8 @@ pub fn table(rounds: &[Vec<Report>]) -> String {
                 )
             };
             if stats.count > 0 {
-                let (throughput, latency) = (
-                    ratio(|stats| stats.per_second),
-                    ratio(|stats| stats.p50_us as f64),
-                );
+                let throughput = ratio(|stats| stats.per_second);
+                let latency = ratio(|stats| stats.p50_us as f64);
                 row([&run.system, &clients, &bytes, &keys, what, &throughput, &latency]);
             }
         }

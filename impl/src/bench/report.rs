@@ -33,7 +33,7 @@ pub struct Report {
 pub struct LatencyStats {
     /// How many operations succeeded.
     pub count: u64,
-    /// How many of them per second.
+    /// How many operations succeeded per second.
     pub per_second: f64,
     /// The median latency, in microseconds.
     pub p50_us: u64,

@@ -39,7 +39,8 @@ impl Servers {
     /// # Errors
     /// [`StartError`]
     pub fn etcd(data_dir: &Path) -> Result<Servers, StartError> {
-        let (addresses, peers) = (unused_addresses()?, unused_addresses::<3>()?);
+        let addresses = unused_addresses()?;
+        let peers = unused_addresses::<3>()?;
         let url = |address: SocketAddr| format!("http://{address}");
         let cluster: Vec<String> = (0..)
             .zip(peers)
@@ -70,10 +71,8 @@ impl Servers {
         for member in 0..addresses.len() {
             std::fs::create_dir_all(data_dir.join(format!("m{member}")))?;
         }
-        let (hosts, ports) = (
-            addresses.map(|address| address.ip().to_string()),
-            addresses.map(|address| address.port().to_string()),
-        );
+        let hosts = addresses.map(|address| address.ip().to_string());
+        let ports = addresses.map(|address| address.port().to_string());
         let start = |member: usize| {
             let mut command = Command::new("redis-server");
             command

@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-/// Latencies are recorded with three digits, from 1 µs to this.
+/// The highest latency that is recorded. The histograms begin at 1 µs, and keep three significant digits.
 const LATENCY_US_MAX: u64 = 60_000_000;
 const LATENCY_DIGITS: u8 = 3;
 
@@ -22,15 +22,15 @@ pub struct Workload {
     pub clients: usize,
     /// How long the load is measured.
     pub measured: Duration,
-    /// How long it runs before that.
+    /// How long the load runs before it is measured.
     pub warm_up: Duration,
     /// How many keys there are. Each operation chooses one at random.
     pub keys: u64,
     /// The size of a value. Values are random bytes.
     pub value_bytes: usize,
-    /// How many percent of the operations are reads.
+    /// The percentage of operations that are reads.
     pub reads_percent: u8,
-    /// What the other operations are.
+    /// The kind of write that all other operations are.
     pub write: Write,
 }
 
@@ -57,7 +57,7 @@ pub(super) fn pair_of(key: &[u8]) -> [Vec<u8>; 2] {
 
 /// A client of a store. It does one operation at a time. Its clones share its connections.
 pub trait StoreClient: Clone + Send + 'static {
-    /// The error is for people.
+    /// Makes one write of this `kind`. The error is a message for the user.
     fn write(
         &mut self,
         kind: Write,
@@ -107,15 +107,16 @@ fn key(number: u64) -> String {
     format!("bench/{number:012}")
 }
 
-/// Writes every key of `load` once. A read that finds nothing would be faster than a real one.
+/// Writes every key of `load` once, because a read that finds nothing would be faster than a real one.
 ///
 /// # Errors
-/// That of a write.
+/// Returns the error of a failed write.
 pub async fn fill<C: StoreClient>(load: Workload, clients: &[C]) -> Result<(), String> {
     let mut writers = JoinSet::new();
     for (first, mut client) in (0..FILL_WRITERS as u64).zip(clients.iter().cycle().cloned()) {
         writers.spawn(async move {
-            let (mut random, mut value) = (StdRng::seed_from_u64(first), vec![0; load.value_bytes]);
+            let mut random = StdRng::seed_from_u64(first);
+            let mut value = vec![0; load.value_bytes];
             for number in (first..load.keys).step_by(FILL_WRITERS) {
                 random.fill_bytes(&mut value);
                 client.write(Write::Put, key(number).as_bytes(), &value).await?;

@@ -40,7 +40,7 @@ pub(crate) fn run(args: Args) -> Result<Code, CliError> {
 /// Checks what `serve` and `router` check when they start: for the node that the file names, or for all.
 fn check(file: &ConfigFile) -> Result<(), CliError> {
     if file.nodes().addresses.is_empty() {
-        // The rest depends on what a running node says.
+        // The other checks depend on the list of nodes, which only a running node can provide.
         return Ok(());
     }
     let ids: Vec<NodeId> = match file.node.id {
@@ -51,13 +51,14 @@ fn check(file: &ConfigFile) -> Result<(), CliError> {
         let mut config = file.server(id, PathBuf::new());
         raise_small_reserve(&mut config);
         config.check().map_err(CliError::usage)?;
-        // Each node has its own credentials. A file for all of them cannot name them.
+        // Check credentials only in a file for one node. Each node has its own, so a shared file cannot name
+        // them.
         if file.node.id.is_some() {
             config.credentials().map_err(CliError::usage)?;
         }
     }
     let (_, router) = router::Args::default().router_config(Some(file))?;
-    // Without an address the file is not for routers.
+    // A file without a router's address is not meant for routers.
     match router.listen.is_empty() {
         true => Ok(()),
         false => router.check().map_err(CliError::usage),
@@ -74,9 +75,11 @@ pub(crate) fn load(path: &Path) -> Result<ConfigFile, CliError> {
     Ok(file)
 }
 
-/// Before 0.1.0 any reserve was allowed, and the default was less than the least one of today.
+/// Raises a disk reserve that is too small to the minimum, unless it is 0. Releases before 0.1.0 allowed any
+/// reserve, and their default was below today's minimum.
 pub(crate) fn raise_small_reserve(config: &mut ServerConfig) {
-    let (reserve, min) = (config.disk_reserve_bytes, config.disk_reserve_bytes_min());
+    let reserve = config.disk_reserve_bytes;
+    let min = config.disk_reserve_bytes_min();
     if (1..min).contains(&reserve) {
         print::note(format_args!(
             "katakv: reserve_bytes is {reserve}, but a node needs at least {min}, or 0 for no reserve. It uses {min}"

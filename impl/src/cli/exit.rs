@@ -37,7 +37,7 @@ pub enum Code {
 #[derive(Clone, Debug)]
 pub(crate) struct CliError {
     pub(crate) code: Code,
-    /// Empty if nobody needs to know.
+    /// The message for stderr. If it is empty, nothing is printed.
     pub(crate) message: String,
     /// For [`Code::Lost`]: the entries that `--forget-lost` removes from the session.
     pub(crate) lost: Option<(Partition, LostRange)>,
@@ -45,7 +45,8 @@ pub(crate) struct CliError {
 
 impl CliError {
     pub(crate) fn new(code: Code, message: impl Display) -> CliError {
-        let (message, lost) = (message.to_string(), None);
+        let message = message.to_string();
+        let lost = None;
         CliError { code, message, lost }
     }
 
@@ -65,7 +66,8 @@ impl CliError {
     }
 }
 
-/// Goes with each advice to rebuild a node. Two rebuilds at once leave their partitions without a majority for good.
+/// A warning that accompanies every advice to rebuild a node. Two rebuilds at once leave their partitions
+/// without a majority for good.
 pub(crate) const BEFORE_REBUILD: &str = "Before a rebuild, check with `katakv status` that all other nodes are up, and that \
 none is rebuilding. If a second node cannot start, rebuild neither: use `katakv recover`";
 

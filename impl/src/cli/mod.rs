@@ -128,7 +128,7 @@ enum Command {
 }
 
 impl Command {
-    /// Whether it makes files for keys and values of clients.
+    /// Whether the command creates files that hold clients' keys and values.
     fn keeps_data(&self) -> bool {
         matches!(
             self,
@@ -155,7 +155,8 @@ pub fn main_from(args: impl Iterator<Item = OsString>) -> ExitCode {
     let args = Args::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     let is_server = matches!(args.command, Command::Serve(_) | Command::Router(_));
     if args.command.keeps_data() {
-        // Other users of the machine cannot read them, whatever is around them.
+        // Keep other users of the machine from reading these files, whatever the permissions of their
+        // directory.
         rustix::process::umask(Mode::RWXG | Mode::RWXO);
     }
     if is_server {
@@ -175,16 +176,18 @@ pub fn main_from(args: impl Iterator<Item = OsString>) -> ExitCode {
 
 /// Logs to stderr from `level` on, unless `RUST_LOG` says otherwise.
 fn init_logs(level: &str) {
-    // With more than eight cores, `lsm-tree` asks for a larger cache whenever it opens a store. No user can set that size.
+    // Hide the warnings of `lsm-tree`. With more than eight cores, it asks for a larger cache whenever it
+    // opens a store, and no user can set that size.
     let by_default = || EnvFilter::new(format!("{level},lsm_tree::tree=error"));
     let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| by_default());
     let subscriber = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_writer(|| stderr::Stderr)
         .with_ansi(std::io::stderr().is_terminal())
-        // Otherwise it panics when stderr takes no line: the disk with the log is full, or its reader has ended.
+        // Otherwise the subscriber panics if stderr fails, because the log's disk is full or its reader has
+        // exited.
         .log_internal_errors(false);
-    // Fails if the program around this one logs already. Then its settings are right.
+    // This fails if an embedding program has already set up logging. Its settings then apply.
     let _ = subscriber.try_init();
 }
 
@@ -231,7 +234,7 @@ fn run(command: Command) -> Result<Code, CliError> {
     }
 }
 
-/// Runs a command whose connections and timers share so many threads.
+/// Runs `command` on a new runtime with this many `threads`.
 fn block_on(threads: usize, command: impl Future<Output = Result<Code, CliError>>) -> Result<Code, CliError> {
     let mut runtime = match threads {
         1 => Builder::new_current_thread(),
@@ -239,7 +242,8 @@ fn block_on(threads: usize, command: impl Future<Output = Result<Code, CliError>
     };
     let runtime = runtime
         .worker_threads(threads)
-        // While the system has no thread left, blocking work waits for one that is there. Without any, it panics.
+        // Keep idle threads. If the system cannot start a thread, tokio queues blocking work for an existing
+        // one, but panics if there is none.
         .thread_keep_alive(Duration::MAX)
         .enable_all()
         .build();

@@ -32,7 +32,7 @@ pub(crate) fn bytes(bytes: &[u8]) -> Result<Code, CliError> {
     let written = stdout.write_all(&[bytes, b"\n"].concat());
     match written.and_then(|()| stdout.flush()) {
         Ok(()) => Ok(Code::Ok),
-        // The reader has what it wanted, and the command ends. That is no news.
+        // The reader has closed the pipe because it has read enough. End the command without a message.
         Err(error) if error.kind() == ErrorKind::BrokenPipe => Err(CliError::new(Code::NotReported, "")),
         Err(error) => Err(CliError::new(
             Code::NotReported,
@@ -46,7 +46,8 @@ pub(crate) fn note(line: impl Display) {
     let _ = Stderr.write_all((printable(&line.to_string()) + "\n").as_bytes());
 }
 
-/// A part of a text may come from a server. It must not control the terminal.
+/// Replaces control characters other than newlines and tabs. A part of `text` may come from a server, and
+/// must not control the terminal.
 fn printable(text: &str) -> String {
     text.replace(|char: char| char.is_control() && !"\n\t".contains(char), "?")
 }

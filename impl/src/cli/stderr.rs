@@ -9,15 +9,16 @@ use std::time::Duration;
 
 /// How many bytes may wait for the reader.
 const WAITING_BYTES_MAX: usize = 1 << 20;
-/// How long the end of the process waits for it.
+/// How long an exiting process waits for its last lines to be written.
 const LAST_LINES_TIMEOUT: Duration = Duration::from_secs(1);
 
 static OUTLET: OnceLock<Outlet> = OnceLock::new();
 static DROPPED: AtomicU64 = AtomicU64::new(0);
 
-/// From now on, nobody waits for [`Stderr`]. Without a thread for it, they still do.
+/// Makes writes to [`Stderr`] non-blocking from now on. They still block if the writer thread cannot be
+/// started.
 pub(super) fn never_wait() {
-    // The line is lost if stderr takes none: its disk is full, or its reader has ended.
+    // Drop the line if stderr fails, because its disk is full or its reader has exited.
     let write = |line: &[u8]| drop(io::stderr().write_all(line));
     if let Ok(outlet) = Outlet::new("stderr", WAITING_BYTES_MAX, write) {
         OUTLET.get_or_init(|| outlet);
@@ -36,7 +37,7 @@ pub(super) fn drain() {
     }
 }
 
-/// Each write is a line.
+/// A writer for the standard error output. Each call of `write` must pass one whole line.
 pub(super) struct Stderr;
 
 impl Write for Stderr {

@@ -15,7 +15,8 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::task::spawn_blocking;
 
-/// Where the collector is: the first one that is set. OpenTelemetry specifies these variables, and others that count here.
+/// The environment variables that name the collector. The first one that is set wins. OpenTelemetry specifies
+/// these variables, and others that also apply here.
 const ENDPOINTS: [&str; 2] = [
     "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT",
     "OTEL_EXPORTER_OTLP_ENDPOINT",
@@ -30,7 +31,8 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) struct Reporting(SdkTracerProvider);
 
 impl Reporting {
-    /// `None` if no collector is named. Call it in the runtime that will do the work.
+    /// Starts reporting spans, or returns `None` if no collector is named. Call it in the runtime that will
+    /// do the work.
     pub(super) fn start() -> Result<Option<Reporting>, CliError> {
         let is = |name, value: &str| variable(name).is_some_and(|found| found.eq_ignore_ascii_case(value));
         let is_off = is("OTEL_SDK_DISABLED", "true") || is("OTEL_TRACES_EXPORTER", "none");
@@ -73,7 +75,7 @@ impl Reporting {
 
     /// Sends the last spans.
     pub(super) async fn finish(self) {
-        // It waits for the exporter, which needs this thread.
+        // Shut down on another thread, because `shutdown` waits for the exporter, which needs this thread.
         let ended = spawn_blocking(move || self.0.shutdown()).await;
         if let Ok(Err(error)) = ended {
             tracing::warn!(%error, "the last spans are not reported");
@@ -81,7 +83,7 @@ impl Reporting {
     }
 }
 
-/// An empty variable is not set.
+/// Reads an environment variable. An empty one counts as not set.
 fn variable(name: &str) -> Option<String> {
     Some(env::var(name).ok()?.trim().to_owned()).filter(|value| !value.is_empty())
 }
@@ -91,7 +93,7 @@ fn variable(name: &str) -> Option<String> {
 struct RuntimeClient {
     client: HyperClient,
     runtime: Handle,
-    /// A collector that is away is reported once.
+    /// Whether the last request has failed, so that an unreachable collector is logged only once.
     is_failing: AtomicBool,
 }
 
@@ -104,7 +106,8 @@ impl HttpClient for RuntimeClient {
         'a: 'b,
         Self: 'b,
     {
-        let (client, uri) = (self.client.clone(), request.uri().clone());
+        let client = self.client.clone();
+        let uri = request.uri().clone();
         let sent = self
             .runtime
             .spawn(async move { client.send_bytes(request).await });
@@ -116,7 +119,8 @@ impl HttpClient for RuntimeClient {
                     .last()
                     .map(ToString::to_string),
             };
-            let (host, port) = (uri.host().unwrap_or_default(), uri.port_u16().unwrap_or(80));
+            let host = uri.host().unwrap_or_default();
+            let port = uri.port_u16().unwrap_or(80);
             let collector = format!("the collector at {host}:{port}{}", uri.path());
             match (
                 self.is_failing.swap(failure.is_some(), Ordering::Relaxed),

@@ -55,12 +55,13 @@ struct RangeRequest {
     /// Empty for one key.
     #[prost(bytes = "vec", tag = "2")]
     range_end: Vec<u8>,
-    /// Any member answers from its own state, which may be stale. Otherwise the read is linearizable.
+    /// If true, any member answers from its own state, which may be stale. Otherwise the read is
+    /// linearizable.
     #[prost(bool, tag = "7")]
     serializable: bool,
 }
 
-/// The responses' fields are not needed.
+/// Stands for any response whose fields are not needed.
 #[derive(Clone, PartialEq, prost::Message)]
 struct Response {}
 
@@ -92,7 +93,7 @@ impl Etcd {
     /// Connects to `address`, such as `http://127.0.0.1:2379`.
     ///
     /// # Errors
-    /// A message for people: there is no server.
+    /// Returns a message for the user if the server cannot be reached.
     pub async fn connect(address: String, reads: ReadKind) -> Result<Etcd, String> {
         let endpoint = Endpoint::from_shared(address).map_err(|error| error.to_string())?;
         let channel = endpoint.connect().await.map_err(|error| error.to_string())?;

@@ -61,7 +61,9 @@ impl KataKv {
 
 impl StoreClient for KataKv {
     async fn write(&mut self, kind: Write, key: &[u8], value: &[u8]) -> Result<(), String> {
-        let (client, session, level) = (&self.client, &mut self.session, self.level);
+        let client = &self.client;
+        let session = &mut self.session;
+        let level = self.level;
         let written = match kind {
             Write::Put => client.put(session, key, value, level).await,
             Write::Ttl => client.put_with_ttl(session, key, value, TTL, level).await,

@@ -19,7 +19,7 @@ impl Redis {
     /// Connects to the primary at `address`, such as `redis://127.0.0.1:6379`.
     ///
     /// # Errors
-    /// A message for people: there is no server.
+    /// Returns a message for the user if the server cannot be reached.
     pub async fn connect(address: &str, copies: u8) -> Result<Redis, String> {
         let client = ::redis::Client::open(address).map_err(|error| error.to_string())?;
         let config = ::redis::AsyncConnectionConfig::new()
@@ -41,7 +41,7 @@ impl StoreClient for Redis {
         }
         .ignore();
         if self.copies > 0 {
-            // In one request with the write: WAIT counts the copies of this connection's writes.
+            // Send WAIT in one pipeline with the write. It counts the copies of this connection's writes.
             both.cmd("WAIT").arg(self.copies).arg(WAIT_MS);
         }
         let received: Vec<u8> = both

@@ -100,7 +100,7 @@ pub(crate) struct RestoreArgs {
     /// The node's id
     #[arg(long, value_name = "N", requires = "data")]
     id: Option<u8>,
-    // With more than three nodes, it says which partitions the node holds.
+    // With more than three nodes, the configuration says which partitions the node holds.
     #[command(flatten)]
     config: ConfigFileArg,
     /// The restored cluster's id, in hexadecimal. Use a new one: then sessions of the old cluster are
@@ -160,7 +160,8 @@ pub(crate) fn recover(args: RecoverArgs) -> Result<Code, CliError> {
         error => CliError::new(Code::Usage, error),
     })?;
     printed?;
-    let (backup, old) = (args.to.display(), saved.cluster);
+    let backup = args.to.display();
+    let old = saved.cluster;
     print::note(format_args!(
         "The backup is in {backup}. Restore it for each node with `katakv restore`, under another cluster id than {old}.\n\
          If partitions have moved while all these nodes were away, their disks cannot show it, and any later write is missing"

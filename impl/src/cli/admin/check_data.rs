@@ -34,7 +34,7 @@ pub(crate) fn run(args: Args) -> Result<Code, CliError> {
         .iter()
         .all(|name| !args.data.join(name).exists());
     match Driver::check_directory(&args.data) {
-        // A copy can be checked, too.
+        // A copy of a directory can be checked too, so this is only a note.
         Err(OpenError::Copy { .. }) => {
             print::note("this directory is a copy, or was set aside: a node starts from it only with --moved")
         }
@@ -73,7 +73,9 @@ fn report(inspection: &Inspection) -> String {
         wal.last_lsn
     );
     if let Some(torn) = &wal.torn_tail {
-        let (file, bytes, offset) = (torn.file.display(), torn.bytes, torn.offset);
+        let file = torn.file.display();
+        let bytes = torn.bytes;
+        let offset = torn.offset;
         let _ = write!(
             text,
             "\n      {file}: {bytes} bytes of an unfinished write at {offset}; the next start removes them"

@@ -178,7 +178,7 @@ pub(crate) async fn run_balance(args: BalanceArgs) -> Result<Code, CliError> {
     run(Command::Balance, args.options).await
 }
 
-/// The work goes on if its results cannot be printed.
+/// Runs a command that changes the layout. The command continues even if its results cannot be printed.
 async fn run(
     command: Command,
     Options {

@@ -69,15 +69,15 @@ struct Applied {
     at: EntryId,
 }
 
-/// The file that lists what was applied to a cluster, beside the one with the operations.
+/// The file that lists the operations already applied to a cluster. It is next to the exported file.
 struct AppliedFile {
     path: PathBuf,
     file: File,
 }
 
 impl AppliedFile {
-    /// Opens the list of this `history`, and has `reapply` remember what it lists. A cluster that is restored again may have the
-    /// same id, but has none of those entries.
+    /// Opens the list for this `history`, and has `reapply` remember its entries. Each history has its own
+    /// list, because a cluster that is restored again may have the same id, but none of those entries.
     fn open(operations: &Path, history: HistoryId, reapply: &mut Reapply) -> Result<AppliedFile, CliError> {
         let path = directory::with_suffix(operations, &format!(".applied-to-{history}"));
         let opened = File::options().create(true).append(true).open(&path);
@@ -89,7 +89,7 @@ impl AppliedFile {
         Ok(AppliedFile { path, file })
     }
 
-    /// Adds a line, with one write: so there is no half of one.
+    /// Appends a line and syncs it. A single write avoids leaving half a line.
     fn add(&mut self, applied: &Applied) -> Result<(), CliError> {
         let line = serde_json::to_string(applied).map_err(CliError::failed)? + "\n";
         let written = self.file.write_all(line.as_bytes());
@@ -114,7 +114,8 @@ pub(crate) async fn run(command: Command) -> Result<Code, CliError> {
     match command {
         Command::List { target } => {
             let list = async |line: Line| {
-                let (entry, operation) = (line.entry.id, summary(&line.entry.payload));
+                let entry = line.entry.id;
+                let operation = summary(&line.entry.payload);
                 print::result(format_args!(
                     "{} {} {entry} {operation}",
                     line.node, line.partition
@@ -129,7 +130,8 @@ pub(crate) async fn run(command: Command) -> Result<Code, CliError> {
             restored,
             target,
         } => {
-            let (client, lines) = (target.client(None)?, read_operations(&file)?);
+            let client = target.client(None)?;
+            let lines = read_operations(&file)?;
             check_origin(&file, &lines, &client, restored).await?;
             apply(&file, lines, Reapply::default().recreating(recreate), &client).await
         }
@@ -137,7 +139,7 @@ pub(crate) async fn run(command: Command) -> Result<Code, CliError> {
 }
 
 async fn export(client: &Client) -> Result<Code, CliError> {
-    // Followers may have had the same operation.
+    // Export each operation once, although several replicas may have it.
     let mut exported = BTreeSet::new();
     let mut history = None;
     let code = each(client, async |mut line: Line| {
@@ -183,14 +185,15 @@ async fn each(
             while let Some(from) = next {
                 let page = match client.quarantine(node, partition, from).await {
                     Ok(page) => page,
-                    // No other node would answer in another way.
+                    // Give up at once, since every other node would deny it too.
                     Err(error @ Error::PermissionDenied { .. }) => return Err(error.into()),
                     Err(error) => {
                         failed(&format_args!("{partition} of {node}: {error}"));
                         break;
                     }
                 };
-                // A client's registration has no operations. Who lost one registers again.
+                // Skip the registrations of clients, which have no operations. A client that lost one
+                // registers again.
                 let operations = page
                     .entries
                     .into_iter()
@@ -228,7 +231,8 @@ async fn apply(
     let partition = lines.first().map_or(Partition(0), |line| line.partition);
     let (history, _) = ask_leader(client, partition).await?;
     let mut applied = AppliedFile::open(file, history, &mut reapply)?;
-    let (mut code, mut printed) = (Code::Ok, Ok(Code::Ok));
+    let mut code = Code::Ok;
+    let mut printed = Ok(Code::Ok);
     for Line { partition, entry, .. } in lines {
         let result = match reapply.apply(client, &entry).await? {
             Reapplied::Done(at) => {
@@ -256,7 +260,7 @@ async fn apply(
             }
         };
         let operation = summary(&entry.payload);
-        // The others are applied even if nobody reads on.
+        // Keep applying operations even if stdout is closed.
         printed = printed.and(print::result(format_args!(
             "{partition} {} {operation}: {result}",
             entry.id
@@ -268,8 +272,9 @@ async fn apply(
     }
 }
 
-/// Versions tell which keys have changed since an operation only in the cluster that has lost it, or in one that was restored from
-/// its backup. A cluster does not record whose backup it has, so the operator must say that it `is_restored`.
+/// Checks that the operations may be applied to this cluster. Versions show which keys have changed since an
+/// operation only in the cluster that lost it, or in one restored from that cluster's backup. A cluster does
+/// not record whose backup it came from, so the operator must say that it `is_restored`.
 async fn check_origin(
     file: &Path,
     lines: &[Line],
@@ -299,7 +304,8 @@ async fn check_origin(
     Ok(())
 }
 
-/// The cluster's history, and the partition's epoch. Another replica may not have joined the cluster yet, and then names no bootstrap.
+/// Asks the leader of `partition` for the cluster's history and the partition's epoch. Another replica may
+/// not have joined the cluster yet, and would then name no bootstrap.
 async fn ask_leader(client: &Client, partition: Partition) -> Result<(HistoryId, Epoch), Error> {
     let mut session = Session::default();
     let read = client
@@ -311,7 +317,7 @@ async fn ask_leader(client: &Client, partition: Partition) -> Result<(HistoryId,
     Ok((history, read.at.epoch))
 }
 
-/// A file with JSON in each line.
+/// Reads a file with one JSON value per line.
 fn read_lines<T: DeserializeOwned>(file: &Path) -> Result<Vec<T>, CliError> {
     let lines = std::fs::File::open(file).map(|file| Lines::new(file, usize::MAX));
     let mut all = Vec::new();
@@ -324,7 +330,7 @@ fn read_lines<T: DeserializeOwned>(file: &Path) -> Result<Vec<T>, CliError> {
     Ok(all)
 }
 
-/// For `map_err`: names the file.
+/// Returns a function for `map_err` that adds the name of `file` to an error.
 fn failed_at<E: Display>(file: &Path) -> impl Fn(E) -> CliError {
     move |error| CliError::failed(format!("{}: {error}", file.display()))
 }

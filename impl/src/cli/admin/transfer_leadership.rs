@@ -34,7 +34,9 @@ pub(super) fn node(text: &str) -> Result<NodeId, &'static str> {
 }
 
 pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
-    let (client, partition, to) = (args.target.client(None)?, args.partition, args.to);
+    let client = args.target.client(None)?;
+    let partition = args.partition;
+    let to = args.to;
     let epoch = client.transfer_leadership(partition, to).await?;
     print::result(format_args!("{to} leads {partition} in {epoch}"))
 }

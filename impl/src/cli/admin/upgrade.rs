@@ -31,7 +31,7 @@ pub(crate) enum Command {
 pub(crate) async fn run(Command::Finish { target }: Command) -> Result<Code, CliError> {
     match target.client(None)?.finish_upgrade().await {
         Ok(finished) => print::result(versions::table(&finished).trim_end()),
-        // The usual advice is about keys.
+        // Skip the usual conversion of this error, whose advice is about keys.
         Err(Error::OutcomeUnknown { attempts, .. }) => Err(CliError::new(Code::OutcomeUnknown, attempts)),
         Err(error) => Err(error.into()),
     }

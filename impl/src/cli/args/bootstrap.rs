@@ -1,4 +1,4 @@
-//! Whom a new or restored node waits for before it bootstraps a cluster.
+//! The options that say which other nodes a new or restored node waits for before it bootstraps a cluster.
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct BootstrapArgs {

@@ -15,7 +15,8 @@ pub(crate) struct ConfigFileArg {
     config: Option<PathBuf>,
 }
 
-/// Clap's own message about an empty path does not name the variable.
+/// Parses the path of `--config`. Clap's own message about an empty path would not name the environment
+/// variable.
 fn file(path: OsString) -> Result<PathBuf, String> {
     match path.is_empty() {
         true => Err("name a file, or unset the variable KATAKV_CONFIG if it is empty".to_owned()),
@@ -24,13 +25,14 @@ fn file(path: OsString) -> Result<PathBuf, String> {
 }
 
 impl ConfigFileArg {
-    /// The same option for another command, if it was given.
+    /// This option as text, to repeat it in a suggested command. Empty if it was not given.
     pub(crate) fn repeated(&self) -> String {
         let option = |file: &PathBuf| format!(" --config {}", file.display());
         self.config.as_ref().map_or_else(String::new, option)
     }
 
-    /// Where the data of a node is, if `data` is a relative path to it from the file, and not from here.
+    /// Resolves `data` relative to the configuration file instead of the working directory. Returns that path
+    /// if it is a different directory and holds a node's data.
     pub(crate) fn data_beside(&self, data: &Path) -> Option<PathBuf> {
         let beside = path::absolute(self.config.as_ref()?.parent()?.join(data)).ok()?;
         let is_elsewhere = beside.canonicalize().ok() != data.canonicalize().ok();

@@ -1,4 +1,4 @@
-//! Which write, and of which partition: the arguments that name an entry.
+//! The arguments that name a write's log entry and its partition.
 
 use clap::ArgGroup;
 use katakv_core::{EntryId, Partition};

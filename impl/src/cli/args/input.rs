@@ -19,7 +19,7 @@ pub(crate) fn name(file: &Path) -> String {
     }
 }
 
-/// For `map_err`.
+/// Returns a function for `map_err` that says that `file` cannot be read.
 pub(crate) fn unreadable(file: &Path) -> impl Fn(io::Error) -> CliError {
     move |error| CliError::failed(format!("cannot read {}: {error}", name(file)))
 }

@@ -9,7 +9,8 @@ use katakv_wire::wire::ClusterId;
 use std::time::Duration;
 use tokio::runtime::Builder;
 
-/// How long a node or a router that starts tries to ask a running node for the others. It outlasts a name server that is down.
+/// How long a starting node or router tries to fetch the list of nodes from a running node. It is longer than
+/// the wait for a name server that is down.
 pub(crate) const JOIN_TIMEOUT: Duration = Duration::from_secs(8);
 
 #[derive(Debug, Default, clap::Args)]
@@ -24,7 +25,7 @@ pub(crate) struct JoinArg {
 }
 
 impl JoinArg {
-    /// The same `--join` for another command.
+    /// The `--join` options as text, to repeat them in a suggested command.
     pub(crate) fn repeated(&self) -> String {
         let options = self.join.iter().map(|address| format!(" --join {address}"));
         options.collect::<Vec<_>>().concat()
@@ -34,12 +35,13 @@ impl JoinArg {
         self.cluster.or(file.map(|file| file.cluster))
     }
 
-    /// Those of the option, and then those of the file.
+    /// The addresses of `--join`, followed by those of the file's `join`.
     pub(crate) fn addresses(&self, file: Option<&ConfigFile>) -> Vec<Address> {
         [&self.join[..], file.map_or(&[], |file| &file.join)].concat()
     }
 
-    /// Asks at these, and then at the file's `nodes`. Commands call it before they begin, whether they have a runtime by then or not.
+    /// Fetches the cluster's id and nodes, asking the join addresses first and then the file's `nodes`. Uses
+    /// its own thread and runtime, because commands call it with or without a runtime.
     pub(crate) fn find(
         &self,
         file: Option<&ConfigFile>,

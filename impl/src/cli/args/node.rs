@@ -28,7 +28,8 @@ pub(crate) struct NodeArgs {
 }
 
 impl NodeArgs {
-    /// Asks a running node for the nodes, if `config` does not name this one. Returns whether it has.
+    /// Fetches the list of nodes from a running node, if `config` does not name this node. Returns whether it
+    /// has fetched the list.
     pub(crate) fn find_nodes(
         &self,
         config: &mut ServerConfig,
@@ -39,7 +40,8 @@ impl NodeArgs {
         if is_named || (file.is_none() && self.join.join.is_empty()) {
             return Ok(false);
         }
-        let (id, no_node) = (config.id, "is not one of the nodes that the configuration names");
+        let id = config.id;
+        let no_node = "is not one of the nodes that the configuration names";
         let found = self
             .join
             .find(file, Some(config.cluster), credentials.open(file)?, JOIN_TIMEOUT);
@@ -58,8 +60,8 @@ impl NodeArgs {
         }
     }
 
-    /// The node's configuration. Without a file, its nodes have no addresses yet: `init` and `rebuild` need none. With `--join`
-    /// it has no nodes yet.
+    /// The node's configuration. Without a file, the nodes have no addresses yet, which `init` and `rebuild`
+    /// do not need. With `--join`, the list of nodes is still empty.
     pub(crate) fn server_config_of(&self, file: Option<&ConfigFile>) -> Result<ServerConfig, CliError> {
         let section = file.map(|file| file.node.clone()).unwrap_or_default();
         let missing = |name: &str| {
@@ -75,7 +77,8 @@ impl NodeArgs {
         if let Some(beside) = self.config.data_beside(&data)
             && !data.join("wal").exists()
         {
-            let (beside, here) = (beside.display(), absolute(&data));
+            let beside = beside.display();
+            let here = absolute(&data);
             print::note(format_args!(
                 "katakv: a relative path begins where the process is started, so the data directory is {}. But a node's data \
                  lies beside the configuration. If it is this node's, use --data {beside}",
@@ -98,7 +101,7 @@ impl NodeArgs {
     }
 }
 
-/// So that every message says where the data is looked for.
+/// Makes `data` absolute, so that every message shows where the data is expected.
 fn absolute(data: &Path) -> PathBuf {
     std::path::absolute(data).unwrap_or_else(|_| data.to_owned())
 }

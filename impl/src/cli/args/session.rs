@@ -49,7 +49,7 @@ impl SessionArgs {
                 .metadata()
                 .is_ok_and(|file| file.is_file() && file.len() == 0)
         {
-            // It may come from `mktemp`, or have been cut.
+            // Warn, because an empty file may come from `mktemp`, but may also have been truncated.
             crate::cli::print::note(format_args!(
                 "{} is empty: this begins a new session, which has seen nothing",
                 path.display()
@@ -58,7 +58,7 @@ impl SessionArgs {
         if let Some(path) = &self.session
             && !path.exists()
         {
-            // If it cannot be stored, nothing should happen.
+            // Create the file first. If the session cannot be stored, the operation should not run.
             let _lock = session::lock(path, client.timeout()).await?;
             session::store(path, &session::load(path)?)?;
         }
@@ -87,7 +87,7 @@ impl SessionArgs {
             print::note(&error.message);
         }
         if result.is_err() && self.token.is_some() && session != before {
-            // With a file it would be stored.
+            // Print the changed token despite the error, just as a session file is updated.
             print::note(format_args!("token {session}"));
         }
         let code = print(result?, &session)?;
@@ -111,7 +111,7 @@ async fn update_file(
     };
     let locked = session::lock(path, client.timeout()).await;
     let _lock = locked.map_err(|error| not_stored(error.to_string()))?;
-    // A second read of a pipe would wait for ever.
+    // Do not read a pipe again, since that would block for ever.
     let is_pipe = path.metadata().is_ok_and(|file| !file.is_file());
     let mut stored = if is_pipe {
         before.clone()

@@ -83,8 +83,8 @@ impl Target {
     }
 }
 
-/// The nodes in `addresses`, from the command line, or those that a running node names, or else those of the file. With
-/// them comes the cluster's id, if that is known.
+/// Returns the cluster's id, if it is known, and its nodes. The nodes are the `addresses` from the command
+/// line, or else those that a running node names, or else those of the file.
 pub(crate) fn nodes_of(
     addresses: &[Address],
     join: &JoinArg,
@@ -110,7 +110,8 @@ pub(crate) fn nodes_of(
 
 /// The nodes of `placement`, at `addresses`.
 pub(crate) fn with_addresses(placement: Placement, addresses: &[Address]) -> Result<Nodes, CliError> {
-    let (expected, found) = (placement.nodes().count(), addresses.len());
+    let expected = placement.nodes().count();
+    let found = addresses.len();
     if found != expected {
         return Err(CliError::usage(format!(
             "--node was given {found} times: give it {expected} times, in order of the nodes' ids. For more \

@@ -1,4 +1,4 @@
-//! Options as people type them: times and sizes with units, and `~` where the shell has left it.
+//! Parses options as people type them: times and sizes with units, and a `~` that the shell has not expanded.
 
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::{Arg, Command};
@@ -11,7 +11,7 @@ use std::time::Duration;
 /// Lets every path of the command and its subcommands begin with `~`.
 pub(crate) fn with_home(command: Command) -> Command {
     let path = |arg: Arg| {
-        // That one has a parser of its own.
+        // Skip `--config`, which has its own parser.
         match arg.get_value_parser().type_id() == TypeId::of::<PathBuf>() && arg.get_id() != "config" {
             true => arg.value_parser(PathBufValueParser::new().try_map(typed::path)),
             false => arg,

@@ -12,7 +12,7 @@ use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// The options that only a load has.
+/// The options that apply only to a load, and so conflict with `--restart` and `--pairs`.
 const OF_LOADS: [&str; 10] = [
     "against",
     "charts",
@@ -168,7 +168,8 @@ pub(super) enum OtherStore {
 }
 
 impl Args {
-    /// The operations that a report counts as puts and gets although they are none, each after a comma.
+    /// A suffix for the system's name. It names the operations that a report counts as puts or gets although
+    /// they are not, each after a comma.
     pub(super) fn unusual_operations(&self) -> String {
         let write = self
             .write
@@ -179,8 +180,8 @@ impl Args {
         String::from_iter(write.iter().chain(&read).map(|it| format!(", {}", it.get_name())))
     }
 
-    /// What to measure: first with the first number of each list, then with the others, one at a time. Large
-    /// values come last: the disk is busy for a while after them.
+    /// The workloads to measure: first the one with the first number of each list, then those that vary one
+    /// number at a time. Large values come last, because the disk stays busy for a while after them.
     pub(super) fn workloads(&self) -> Vec<Workload> {
         let first = Workload {
             clients: usize::from(self.clients[0]),

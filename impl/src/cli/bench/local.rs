@@ -8,7 +8,7 @@ use katakv_wire::wire::PartitionStatus;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-/// How often the nodes are asked how far they are.
+/// How often the nodes are asked for their status.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A running cluster. Dropping it kills its processes, and deletes its data.
@@ -20,7 +20,7 @@ pub(super) struct LocalCluster<'a> {
 }
 
 impl LocalCluster<'_> {
-    /// Starts so many nodes, and waits until every partition has a leader.
+    /// Starts a cluster of `nodes` nodes, and waits until every partition has a leader.
     pub(super) async fn start(args: &Args, nodes: u8) -> Result<LocalCluster<'_>, CliError> {
         let dir = TemporaryDir::create(&args.data)?;
         let options = dev::Options {
@@ -40,7 +40,7 @@ impl LocalCluster<'_> {
         })
     }
 
-    /// The same, for a measurement of one size of cluster.
+    /// Like `start`, for a measurement that takes only one cluster size. Fails if `--nodes` lists several.
     pub(super) async fn start_one(args: &Args) -> Result<LocalCluster<'_>, CliError> {
         match args.nodes[..] {
             [nodes] => LocalCluster::start(args, nodes).await,
@@ -81,7 +81,7 @@ async fn all_serve(layout: &Layout) {
     }
 }
 
-/// A directory that is deleted at the end.
+/// A directory that is deleted when this value is dropped.
 pub(super) struct TemporaryDir(PathBuf);
 
 impl TemporaryDir {

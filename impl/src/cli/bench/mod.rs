@@ -1,5 +1,5 @@
-//! `bench`: measures a cluster under load, and other stores beside it. `restart.rs` measures how long a start takes,
-//! `pairs.rs` what many pairs need. `local.rs` starts the nodes.
+//! `bench`: measures a cluster under load, and other stores beside it. `restart.rs` measures how long a start
+//! takes, and `pairs.rs` the cost of many key-value pairs. `local.rs` starts the nodes.
 
 mod args;
 mod local;
@@ -81,15 +81,16 @@ async fn run_until_end(args: &Args) -> Result<Code, CliError> {
 
 async fn run_all(args: &Args) -> Result<Vec<Report>, CliError> {
     if !args.local && args.against.is_empty() {
-        // Wrong options and a cluster that takes no writes are an error at once. Below, errors mean that the servers
-        // are not ready yet.
+        // Make one write first, to fail at once on wrong options or a cluster that takes no writes. Later,
+        // errors are taken to mean that the servers are not ready yet.
         let client = args.target.client(None)?;
         client
             .put(&mut Session::default(), "bench/ready", "yes", args.level.into())
             .await?;
         return bench_katakv(args, &args.workloads(), || args.target.client(None)).await;
     }
-    let (mut reports, mut workloads) = (Vec::new(), args.workloads());
+    let mut reports = Vec::new();
+    let mut workloads = args.workloads();
     for nodes in &args.nodes {
         reports.extend(bench_local(args, *nodes, &workloads).await?);
         workloads.truncate(1);
@@ -187,7 +188,8 @@ async fn run_loads<C: StoreClient>(
     own_connections: usize,
     connect: impl AsyncFn(usize) -> Result<C, String>,
 ) -> Result<Vec<Report>, CliError> {
-    let (system, mut reports) = (format!("{system}{}", args.unusual_operations()), Vec::new());
+    let system = format!("{system}{}", args.unusual_operations());
+    let mut reports = Vec::new();
     for load in workloads.iter().copied() {
         let count = match args.shared {
             true => load.clients.min(own_connections),

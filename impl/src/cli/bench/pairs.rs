@@ -1,4 +1,5 @@
-//! What a cluster with many small pairs needs: memory, the time of a restart, and that of a rebuild.
+//! Measures a cluster with many small key-value pairs: its memory, and the duration of a restart and of a
+//! rebuild.
 
 use super::{Args, LocalCluster};
 use crate::cli::exit::{CliError, Code};
@@ -14,7 +15,7 @@ use std::mem;
 use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
 
-/// How many pairs are one transaction.
+/// How many pairs one transaction writes.
 const PAIRS_TOGETHER: usize = 64;
 
 /// How many transactions are in flight.
@@ -22,20 +23,20 @@ const WRITERS: usize = 32;
 const KEY_BYTES: usize = 12;
 const VALUE_BYTES: usize = 100;
 
-/// A store whose size has not changed for so long has finished its compactions.
+/// A store whose size has not changed for this long has finished its compactions.
 const QUIET_FOR: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Serialize)]
 struct Pairs {
     pairs: u64,
     written_per_second: f64,
-    /// The most that a node has taken while they were written.
+    /// The highest memory use of a node while the pairs were written.
     memory_mib: u64,
-    /// After `kill -9` of all nodes, until every replica serves again.
+    /// The time from `kill -9` of all nodes until every replica serves again.
     restart_seconds: f64,
-    /// From the start of a node without data until it is a voter in all its partitions.
+    /// The time from the start of a node without data until it is a voter in all its partitions.
     rebuild_seconds: f64,
-    /// Of keys and values that this node holds.
+    /// The rate of the rebuild, counting the keys and values that the node holds.
     rebuild_mb_per_second: f64,
 }
 
@@ -115,7 +116,8 @@ fn put(number: u64) -> Op {
     }
 }
 
-/// All nodes share this machine, so the compactions of the others would take the time of the rebuild.
+/// Waits until the size of the nodes' data stops changing. All nodes share this machine, so the other nodes'
+/// compactions would slow down the rebuild.
 async fn wait_for_compactions(cluster: &LocalCluster<'_>) {
     let mut before = None;
     loop {
@@ -127,7 +129,7 @@ async fn wait_for_compactions(cluster: &LocalCluster<'_>) {
     }
 }
 
-/// A node loses its data. Returns how long it needs to get it again.
+/// Rebuilds a node from an empty directory, and returns how long it takes to get its data back.
 async fn rebuild(cluster: &mut LocalCluster<'_>, config: &ServerConfig) -> Result<Duration, CliError> {
     let lose_data = || {
         Driver::rebuild(&config.data, config.driver(), 1)

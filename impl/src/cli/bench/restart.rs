@@ -18,7 +18,7 @@ const VALUES_PER_MIB: u64 = (1 << 20) / VALUE_BYTES as u64;
 struct Restart {
     /// How much was written since the first start.
     written_mib: u32,
-    /// How long the log of the first node was, and how much its store had.
+    /// The size of the first node's log. `store_mib` is the size of its store.
     log_mib: u64,
     store_mib: u64,
     seconds: f64,
@@ -26,7 +26,8 @@ struct Restart {
 
 pub(super) async fn run(args: &Args) -> Result<Code, CliError> {
     let mut cluster = LocalCluster::start_one(args).await?;
-    let (mut restarts, mut written_mib) = (Vec::new(), 0);
+    let mut restarts = Vec::new();
+    let mut written_mib = 0;
     let mut totals = args.restart.clone();
     totals.sort_unstable();
     for total_mib in totals {
@@ -34,10 +35,11 @@ pub(super) async fn run(args: &Args) -> Result<Code, CliError> {
         let client = KataKv::new(cluster.layout.client(), args.level.into(), args.read);
         write(&client, written_mib, total_mib).await?;
         written_mib = total_mib;
-        // Killed nodes change no files.
+        // Kill the nodes first, so that their files do not change while they are measured.
         cluster.children.kill();
         let mib = |part| directory_bytes(&cluster.layout.node_data(0).join(part)) >> 20;
-        let (log_mib, store_mib) = (mib("wal"), mib("store"));
+        let log_mib = mib("wal");
+        let store_mib = mib("store");
         restarts.push(Restart {
             written_mib,
             log_mib,
@@ -52,18 +54,21 @@ pub(super) async fn run(args: &Args) -> Result<Code, CliError> {
     }
     print::result("written MiB  log MiB  store MiB  seconds until every replica serves again")?;
     for of in restarts {
-        let (written, log, store) = (of.written_mib, of.log_mib, of.store_mib);
+        let written = of.written_mib;
+        let log = of.log_mib;
+        let store = of.store_mib;
         print::result(format!("{written:>11} {log:>8} {store:>10}  {:.2}", of.seconds))?;
     }
     Ok(Code::Ok)
 }
 
-/// Writes the values from the end of `from_mib` to that of `to_mib`, each under a key of its own.
+/// Writes the values that bring the total from `from_mib` to `to_mib`, each under its own key.
 async fn write(client: &KataKv, from_mib: u32, to_mib: u32) -> Result<(), CliError> {
     let numbers = u64::from(from_mib) * VALUES_PER_MIB..u64::from(to_mib) * VALUES_PER_MIB;
     let mut writing = JoinSet::new();
     for first in 0..CLIENTS {
-        let (mut client, numbers) = (client.clone(), numbers.clone());
+        let mut client = client.clone();
+        let numbers = numbers.clone();
         writing.spawn(async move {
             let mut value = vec![0; VALUE_BYTES];
             for number in numbers.skip(first as usize).step_by(CLIENTS as usize) {

@@ -29,7 +29,8 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
-    let (client, partition) = (args.target.client(None)?, args.entry.partition());
+    let client = args.target.client(None)?;
+    let partition = args.entry.partition();
     let reached = client
         .await_level(partition, args.entry.at, args.level.into())
         .await

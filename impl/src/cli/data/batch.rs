@@ -71,7 +71,8 @@ fn parse(text: &str) -> Result<Transaction, CliError> {
 const BLANKS: [char; 2] = [' ', '\t'];
 const QUOTES: [char; 2] = ['"', '\''];
 
-/// Adds what a line says. Returns what may surprise its writer.
+/// Adds the condition or change in `line` to `transaction`. Returns a warning if the line may not mean what
+/// its author expects.
 fn parse_line(line: &str, transaction: &mut Transaction) -> Result<Option<&'static str>, String> {
     let (command, mut rest) = word(line);
     let command = command.to_ascii_lowercase();
@@ -83,7 +84,7 @@ fn parse_line(line: &str, transaction: &mut Transaction) -> Result<Option<&'stat
     }
     let is_quoted = rest.trim_start_matches(BLANKS).starts_with(QUOTES);
     let (key, rest) = key(rest)?;
-    // What is no value may have a comment after it.
+    // An argument other than a value may be followed by a comment.
     let argument = text::entries(rest).next().map(|(_, argument)| argument);
     let mut doubt = None;
     let mut value = || {
@@ -141,7 +142,7 @@ fn key(text: &str) -> Result<(Bytes, &str), String> {
     }
 }
 
-/// What stands in the quotes with which a text begins, and all that follows them.
+/// Splits a text that begins with a quote into the quoted bytes and the rest.
 fn quoted(text: &str) -> Result<(Bytes, &str), String> {
     let (quote, text) = text.split_at(1);
     let mut is_escaped = false;
@@ -156,7 +157,8 @@ fn quoted(text: &str) -> Result<(Bytes, &str), String> {
     Ok((bytes, &text[end + 1..]))
 }
 
-/// The value in what follows a key. After one space everything belongs to it, and tabs may align it.
+/// Parses the value in the `rest` of a line after its key, and may return a warning about it. After one
+/// space, everything belongs to the value. Tabs may be used to align it.
 fn value(rest: &str, has_quoted_key: bool) -> Result<(Bytes, Option<&'static str>), String> {
     let value = match rest.strip_prefix(' ') {
         _ if rest.is_empty() => return Err("it has no value".to_owned()),

@@ -31,7 +31,8 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
-    let (at, partition) = (args.entry.at, args.entry.partition());
+    let at = args.entry.at;
+    let partition = args.entry.partition();
     let FateReport { fate, node, lost } = args.target.client(None)?.fate(partition, at).await?;
     print::note(format_args!("{at} of {partition}, says {node}"));
     if let Some(lost) = &lost {

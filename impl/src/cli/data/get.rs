@@ -78,7 +78,8 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
     args.read.session.run(&client, get, print).await
 }
 
-/// Prints what was found. What else is known is in `note`, as text, and in `json`.
+/// Prints the result of a read. `note` has further details for the text output, and `json` has them for the
+/// JSON output.
 fn print(args: &Args, found: GetResponse, note: String, mut json: Value) -> Result<Code, CliError> {
     let GetResponse { at, node, .. } = found;
     let version = found.version.map(|version| version.to_string());

@@ -53,9 +53,10 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
         loop {
             let partition = cursor.as_ref().map_or(Partition(0), |cursor| cursor.partition);
             if is_linearizable && caught_up.replace(partition) != Some(partition) {
-                // The session learns how far the leader is. From then on any replica may answer.
+                // A linearizable read gives the session the leader's position. From then on any replica may
+                // answer.
                 let newest = client.get_linearizable(session, any_key_in(partition)).await;
-                newest.map_err(|error| after(needs_leader(error), cursor.as_ref()))?;
+                newest.map_err(|error| with_cursor(needs_leader(error), cursor.as_ref()))?;
             }
             let keys_max = left.min(SCAN_KEYS_MAX.into()) as u32;
             let prefix = args.prefix.as_str();
@@ -64,7 +65,7 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
             } else {
                 client.scan(session, prefix, cursor.as_ref(), keys_max).await
             };
-            let page = page.map_err(|error| after(error.into(), cursor.as_ref()))?;
+            let page = page.map_err(|error| with_cursor(error.into(), cursor.as_ref()))?;
             for (key, found) in &page.items {
                 if *json {
                     let mut line = json!({ "version": found.version.to_string() });
@@ -96,8 +97,8 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
     session.run(&client, scan, print).await
 }
 
-/// The error after what was printed: the next scan need not print it again.
-fn after(mut error: CliError, cursor: Option<&Cursor>) -> CliError {
+/// Adds the `cursor` to `error`, so that the next scan need not print the earlier keys again.
+fn with_cursor(mut error: CliError, cursor: Option<&Cursor>) -> CliError {
     if let Some(cursor) = cursor.filter(|_| error.code != Code::Failed) {
         error.message += &format!("\nTo go on from here: --cursor {cursor}");
     }

@@ -46,7 +46,8 @@ pub(crate) async fn run(Command::Merge(args): Command) -> Result<Code, CliError>
         merge(&mut merged, &read(text)?, || args.target.client(None)).await?;
     }
     if let Some(path) = &args.into {
-        // Locking creates a link's missing target, so that waits until the merge has succeeded.
+        // Lock a new file only after the merge has succeeded, because locking creates a link's missing
+        // target.
         let _lock = match lock {
             Some(lock) => lock,
             None => session::lock(path, args.target.timeout()).await?,
@@ -56,8 +57,8 @@ pub(crate) async fn run(Command::Merge(args): Command) -> Result<Code, CliError>
     print::result(merged)
 }
 
-/// A token, or the token in a file. The file must exist: a missing one would stand for a client that has seen
-/// nothing.
+/// Parses `text` as a token, or reads the token in the file of that name. The file must exist, since a
+/// missing one would stand for a client that has seen nothing.
 fn read(text: &str) -> Result<Session, CliError> {
     match (text.trim().parse(), Path::new(text)) {
         (Ok(session), _) => Ok(session),

@@ -161,17 +161,20 @@ pub(crate) async fn delete(args: DeleteArgs) -> Result<Code, CliError> {
 }
 
 pub(crate) async fn incr(args: IncrArgs) -> Result<Code, CliError> {
-    let (key, by) = (args.key.as_str().into(), args.by);
+    let key = args.key.as_str().into();
+    let by = args.by;
     args.write.send(Vec::new(), vec![Op::Increment { key, by }]).await
 }
 
 pub(crate) async fn extend(args: ExtendArgs) -> Result<Code, CliError> {
-    let (key, value) = (args.key.as_str().into(), args.value.as_str().into());
+    let key = args.key.as_str().into();
+    let value = args.value.as_str().into();
     args.write.send(Vec::new(), vec![Op::Extend { key, value }]).await
 }
 
 pub(crate) async fn cas(args: CasArgs) -> Result<Code, CliError> {
-    let (key, Expected(version)) = (args.put.key.as_str().into(), args.expect);
+    let key = args.put.key.as_str().into();
+    let Expected(version) = args.expect;
     let condition = Condition { key, version };
     args.write.send(vec![condition], vec![args.put.op()]).await
 }
@@ -201,7 +204,7 @@ impl WriteArgs {
     }
 }
 
-/// The error of a transaction, after the key that it is about.
+/// Converts the error of a transaction, and puts the affected key in front of its message.
 fn with_key(error: Error, transaction: &Transaction) -> CliError {
     let key = match &error {
         Error::Conflict { condition, .. } => {
@@ -220,7 +223,7 @@ fn with_key(error: Error, transaction: &Transaction) -> CliError {
     error
 }
 
-/// `e1:3 of p2 on 2 copies, acknowledged by n0`.
+/// Describes a write, as in `e1:3 of p2 on 2 copies, acknowledged by n0`.
 pub(super) fn summary(written: &WriteResponse, partition: Partition) -> String {
     let WriteResponse { at, copies, node, .. } = written;
     let plural = if *copies == 1 { "copy" } else { "copies" };

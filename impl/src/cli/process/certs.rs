@@ -70,7 +70,8 @@ pub(crate) fn run(args: Args) -> Result<Code, CliError> {
     Ok(Code::Ok)
 }
 
-/// Parses a name of the network. Those below `katakv` say who holds a certificate.
+/// Parses a host name or an IP address. Rejects names that end in `.katakv`, which identify a certificate's
+/// holder.
 fn host(text: &str) -> Result<String, String> {
     match ServerName::try_from(text) {
         Ok(_) if !text.to_ascii_lowercase().ends_with(".katakv") => Ok(text.to_owned()),

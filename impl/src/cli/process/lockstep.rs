@@ -21,14 +21,16 @@ Example:
 pub(crate) struct Args {}
 
 pub(crate) fn run(_: &Args) -> Result<Code, CliError> {
-    let (mut stdin, mut node) = (io::stdin().lock(), None);
+    let mut stdin = io::stdin().lock();
+    let mut node = None;
     let failed = |error: io::Error| CliError::failed(format!("the other side is gone: {error}"));
     let say = |answer: Value| {
         io::stdout()
             .write_all(format!("{answer}\n").as_bytes())
             .map_err(failed)
     };
-    // The model decides which steps are possible. Any other one may fail an assertion, and that is an answer.
+    // Silence panics. A step that the model does not allow may fail an assertion, which is reported as an
+    // answer.
     panic::set_hook(Box::new(|_| {}));
     say(json!({"ok": {"protocol": PROTOCOL, "version": env!("CARGO_PKG_VERSION")}}))?;
     loop {
@@ -78,7 +80,7 @@ fn answer(node: &mut Option<Lockstep>, line: &[u8]) -> Result<Value, Box<dyn Err
     })
 }
 
-/// What the driver leaves to its caller.
+/// Makes the checks of a command that the driver leaves to its caller.
 fn check(command: &Command) -> Result<(), Box<dyn Error>> {
     match command {
         Command::Open(setup) | Command::Rebuild(setup, _) | Command::Recover(setup) if !matches!(setup.id.0, 0..=2 | 4..=6) => {

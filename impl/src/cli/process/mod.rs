@@ -4,9 +4,9 @@
 //! - `init`, `serve`, `rebuild`: one node
 //! - `router`
 //! - `lockstep`: a node of a conformance test
-//! - `certs`: credentials for all of them
+//! - `certs`: credentials for all of these processes
 //! - `shutdown`: when such a process stops
-//! - `release_memory`: keeps an idle one small
+//! - `release_memory`: returns an idle server's free memory to the system
 
 pub(crate) mod certs;
 pub(crate) mod dev;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 const INTERVAL: Duration = Duration::from_secs(2);
 
-/// Does it from now on, on a thread of its own.
+/// Starts a thread that releases free memory periodically.
 pub(crate) fn start() {
     let release = || {
         loop {

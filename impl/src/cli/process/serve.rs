@@ -111,7 +111,8 @@ pub(crate) fn run(args: Args) -> Result<Code, CliError> {
     if let Ok(layout) = config.read_layout()
         && layout.is_removed(config.id)
     {
-        let (id, data) = (config.id, config.data.display());
+        let id = config.id;
+        let data = config.data.display();
         return Err(CliError::failed(format_args!(
             "{id} was removed from its cluster, and never runs again. {}: {data}",
             after_removal(id, &layout)
@@ -172,16 +173,17 @@ pub(crate) fn run(args: Args) -> Result<Code, CliError> {
 }
 
 async fn accept_moved(config: &ServerConfig) -> Result<(), ServeError> {
-    // If the node still runs at its address, it is the copy that is wrong, and it must stay one.
+    // Bind the node's address first. If the original node still runs there, this copy must not be accepted.
     Listener::bind_all(config.listen()?).await?;
     Ok(Driver::accept_moved(&config.data)?)
 }
 
-/// What a node's end means to the operator.
+/// Converts the result of serving into an exit code and advice for the operator. `rebuild` is the command
+/// that rebuilds this node.
 fn result(served: Result<(), ServeError>, rebuild: &str) -> Result<Code, CliError> {
     match served {
         Ok(()) => Ok(Code::Ok),
-        // The operator decides: the damaged data may be worth a look.
+        // Leave the rebuild to the operator, because the damaged data may be worth examining.
         Err(error) if error.needs_rebuild() => Err(CliError::new(
             Code::Damaged,
             format_args!(

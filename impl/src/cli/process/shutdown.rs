@@ -1,6 +1,6 @@
-//! When a server stops, and what else signals mean to it.
+//! Handles signals, and decides when a server stops.
 //!
-//! A thread of its own waits for them, so a process whose other threads hang still ends.
+//! A dedicated thread waits for signals, so a process whose other threads hang still exits.
 
 use crate::cli::exit::{CliError, Code};
 use crate::cli::{print, stderr};
@@ -13,12 +13,14 @@ use std::{io, thread};
 use tokio::signal::unix::{self, SignalKind};
 use tokio::sync::oneshot;
 
-/// How long a process may take to stop in good order. After that it ends as if it was killed, which loses nothing.
+/// How long a process may take to stop cleanly. After that it exits as if it were killed, which loses
+/// nothing.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// These stop a process in good order.
+/// The signals that stop a process cleanly.
 const STOPPING: [Signal; 3] = [Signal::INT, Signal::TERM, Signal::QUIT];
-/// These would end it by accident. Log rotation sends the first three, and the system the last when a log is too long.
+/// The signals that a server ignores, because they would end it by accident. Log rotation sends the first
+/// three, and the system sends the last when a log file is too large.
 const IGNORED: [Signal; 4] = [Signal::HUP, Signal::USR1, Signal::USR2, Signal::XFSZ];
 
 /// Resolves when a node or a router should stop. With `exit_with_parent`, also when stdin ends.
@@ -52,7 +54,8 @@ fn watch(
             .enable_all()
             .build()?;
         let _entered = runtime.enter();
-        let (mut stopping, mut ignored) = (listen(stopping)?, listen(ignored)?);
+        let mut stopping = listen(stopping)?;
+        let mut ignored = listen(ignored)?;
         let _ = started.send(());
         let parent_gone = async {
             match exit_with_parent {

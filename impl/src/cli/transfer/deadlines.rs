@@ -7,14 +7,14 @@ use katakv_storage::store::{deadline_item_key, decode_deadline_item};
 
 pub(super) struct Deadlines {
     prefix: Bytes,
-    /// In the order of the keys.
+    /// The keys that have deadlines, with those deadlines, sorted by key.
     listed: Vec<(Bytes, u64)>,
     /// The list is right for the keys that have not changed after this entry.
     as_of: Index,
 }
 
 impl Deadlines {
-    /// Fetches those of the keys that begin with `prefix`.
+    /// Fetches the deadlines of the keys in `partition` that begin with `prefix`.
     pub(super) async fn fetch(
         client: &Client,
         partition: Partition,
@@ -45,7 +45,8 @@ impl Deadlines {
 
     /// The record of a key that a scan has found, in a state no older than the list. `None` if the list may be wrong for it.
     pub(super) fn record(&self, key: &Bytes, found: &Versioned) -> Option<Record> {
-        // A new deadline also gives a key a new version. The list begins after the prefix itself.
+        // A changed deadline also changes the key's version. The list lacks a key that equals the prefix,
+        // because it begins after that key.
         if found.version.index > self.as_of || *key == self.prefix {
             return None;
         }

@@ -22,7 +22,7 @@ use std::path::{Path, PathBuf};
 /// How many keys are read at a time.
 const READS_MAX: usize = 256;
 
-/// Up to so many keys of a partition are cheaper to read again than to fetch its [`Deadlines`].
+/// Up to this many keys of a partition, reading each again is cheaper than fetching its [`Deadlines`].
 const FEW_KEYS: usize = 16;
 
 /// Write keys, values and deadlines as JSON Lines
@@ -63,7 +63,8 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
         exported.and_then(|progress| ended.map(|()| progress).map_err(failed))
     };
     let progress = if file == Path::new("-") {
-        // `Stdout` would write whole lines.
+        // Write to the descriptor directly. `Stdout` would write whole lines, but `Output` must withhold the
+        // end of its last line.
         write(&mut io::stdout().as_fd().try_clone_to_owned().map_err(failed)?.into()).await?
     } else if let Some(target) = file_behind(file).map_err(failed)? {
         let stopped = shutdown::requested_by_user()?;
@@ -106,7 +107,7 @@ async fn export(
     failed: impl Fn(io::Error) -> CliError,
 ) -> Result<Progress, CliError> {
     let mut progress = Progress::new("exported");
-    // The session learns how far each leader is. From then on any replica may answer.
+    // Linearizable reads give the session each leader's position. From then on any replica may answer.
     let mut session = Session::default();
     for partition in Partition::all() {
         client
@@ -114,8 +115,10 @@ async fn export(
             .await?;
     }
     let mut cursor = None;
-    // Of the current partition: how many keys its pages had so far, and its deadlines.
-    let (mut partition, mut keys, mut deadlines) = (Partition(0), 0, None);
+    // The current partition, the number of keys in its pages so far, and its deadlines.
+    let mut partition = Partition(0);
+    let mut keys = 0;
+    let mut deadlines = None;
     let mut may_fetch = true;
     loop {
         let page = client
@@ -126,7 +129,8 @@ async fn export(
         }
         keys += page.items.len();
         if may_fetch && deadlines.is_none() && keys > FEW_KEYS {
-            // Whatever keeps this from working, such as the caller's role, the export can do without it.
+            // Ignore errors, such as a role that may not fetch deadlines. The export then reads each key
+            // instead.
             deadlines = Deadlines::fetch(client, partition, prefix).await.ok();
             may_fetch = deadlines.is_some();
             // The page is read again, from a state that is no older than the deadlines.
@@ -156,7 +160,8 @@ async fn records(
     deadlines: Option<&Deadlines>,
     items: &[(Bytes, Versioned)],
 ) -> Result<Vec<Record>, Error> {
-    let (mut records, mut reads) = (Vec::new(), Vec::new());
+    let mut records = Vec::new();
+    let mut reads = Vec::new();
     for (key, found) in items {
         match deadlines.and_then(|deadlines| deadlines.record(key, found)) {
             Some(record) => records.push(record),
@@ -168,10 +173,11 @@ async fn records(
     Ok(records)
 }
 
-/// A page of a scan has no deadlines. A read has the value and the deadline of one moment.
+/// Reads the value and the deadline of `key` at one moment. The page of a scan has no deadlines.
 async fn read(client: &Client, mut session: Session, key: &Bytes) -> Result<Option<Record>, Error> {
     let found = client.get(&mut session, key.clone()).await?;
-    let (key, expires_ms) = (key.clone(), found.expires_ms);
+    let key = key.clone();
+    let expires_ms = found.expires_ms;
     Ok(found.value.map(|value| Record {
         key,
         value,

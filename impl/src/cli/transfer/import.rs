@@ -65,7 +65,7 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
 }
 
 async fn from_file(file: PathBuf, writer: &mut Writer) -> Result<(), CliError> {
-    // A pipe may be silent for long, and the connections need this thread meanwhile.
+    // Read on another thread. A pipe may block for long, and the connections need this thread meanwhile.
     let (sender, mut parts) = channel(2);
     let reader = thread::Builder::new().spawn(move || read(&file, &sender));
     let reader = reader.map_err(CliError::failed)?;
@@ -81,7 +81,9 @@ async fn from_file(file: PathBuf, writer: &mut Writer) -> Result<(), CliError> {
 /// Sends the records up to the first bad line, in parts of about a megabyte.
 fn read(file: &Path, parts: &Sender<Vec<Record>>) -> Result<(), CliError> {
     let lines = Lines::new(input::open(file)?, LINE_BYTES_MAX);
-    let (mut part, mut bytes, mut result) = (Vec::new(), 0, Ok(()));
+    let mut part = Vec::new();
+    let mut bytes = 0;
+    let mut result = Ok(());
     for line in lines {
         let record = line
             .map_err(|error| error.to_string())
@@ -108,7 +110,7 @@ fn read(file: &Path, parts: &Sender<Vec<Record>>) -> Result<(), CliError> {
             }
         }
     }
-    // If nobody takes it, the import has failed for another reason.
+    // If the receiver is gone, the import has already failed for another reason.
     let _ = parts.blocking_send(part);
     result
 }

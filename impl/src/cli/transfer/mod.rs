@@ -1,11 +1,11 @@
-//! Keys in and out, in a form that other programs read and write.
+//! Exports and imports keys, in a format that other programs can read and write.
 //!
 //! - `record`: a key with its value and deadline, and its line of JSON
 //! - `export`, `import`: the commands
-//! - `output`: makes an export that has not ended unreadable
+//! - `output`: makes an unfinished export fail to parse
 //! - `deadlines`: spares an export a read of each key
 //! - `writer`: writes records to a cluster, many at a time
-//! - `redis`: reads those of a Redis server; `survey`: whether that has them all
+//! - `redis`: reads the records of a Redis server; `survey`: whether a scan of that server finds all keys
 
 mod deadlines;
 pub(crate) mod export;
@@ -31,7 +31,8 @@ impl Progress {
     const INTERVAL: Duration = Duration::from_secs(2);
 
     fn new(verb: &'static str) -> Progress {
-        let (began, said) = (Instant::now(), Instant::now());
+        let began = Instant::now();
+        let said = Instant::now();
         Progress {
             verb,
             keys: 0,
@@ -49,7 +50,9 @@ impl Progress {
     }
 
     fn text(&self) -> String {
-        let (verb, keys, seconds) = (self.verb, self.keys, self.began.elapsed().as_secs_f64());
+        let verb = self.verb;
+        let keys = self.keys;
+        let seconds = self.began.elapsed().as_secs_f64();
         format!(
             "{verb} {keys} key{} in {seconds:.1} s",
             if keys == 1 { "" } else { "s" }

@@ -1,16 +1,18 @@
-//! Writes an export so that no reader takes a part of it for the whole. Whoever reads a stream may not see the exit code.
+//! Writes an export so that no reader mistakes a part of it for the whole. The reader of a stream may not see
+//! the exit code.
 //!
 //! Until the export ends, its last record lacks the closing brace. So if the process is killed, the last line is no JSON.
 
 use super::record::{INCOMPLETE, Record};
 use std::io::{self, BufWriter, Write};
 
-/// A pipe on Linux takes so many bytes at once or not at all, so a kill does not cut a write short at the end of a line.
+/// The size of the buffer. On Linux, a write of up to this many bytes to a pipe is atomic, so a kill cannot
+/// cut one short at the end of a line.
 const WRITE_BYTES: usize = 4096;
 
 pub(super) struct Output<W: Write> {
     to: BufWriter<W>,
-    /// What the last line lacks.
+    /// The end of the last line, which is not written yet.
     withheld: &'static str,
 }
 

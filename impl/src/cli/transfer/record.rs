@@ -5,10 +5,12 @@ use katakv_core::Bytes;
 use katakv_core::limits::{KEY_BYTES_MAX, TTL_MS_MAX, VALUE_BYTES_MAX};
 use serde::{Deserialize, Serialize};
 
-/// No line is longer: JSON takes up to six bytes for one, and this leaves as much again for spaces.
+/// The longest line that is read. JSON needs up to six bytes for each byte of data, and this limit leaves as
+/// much again for spaces.
 pub(super) const LINE_BYTES_MAX: usize = 13 * VALUE_BYTES_MAX;
 
-/// As milliseconds this is in 1973, and as seconds in the year 5138.
+/// The lowest accepted deadline, which rejects a time in seconds. As milliseconds this value is in 1973, and
+/// as seconds in the year 5138.
 const DEADLINE_MIN: u64 = 100_000_000_000;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,7 +41,8 @@ struct Line {
 
 impl Record {
     pub(super) fn to_line(&self) -> String {
-        let ((key, key_base64), (value, value_base64)) = (encode(&self.key), encode(&self.value));
+        let (key, key_base64) = encode(&self.key);
+        let (value, value_base64) = encode(&self.value);
         let expires_ms = self.expires_ms;
         let line = Line {
             key,
@@ -76,7 +79,8 @@ impl Record {
         })
     }
 
-    /// Why no cluster can hold it, if none can.
+    /// Says which limit the record exceeds, so that no cluster can hold it. `None` if it is within the
+    /// limits.
     pub(super) fn beyond_limits(&self, now_ms: u64) -> Option<String> {
         let sizes = [
             ("key", self.key.len(), KEY_BYTES_MAX),
@@ -90,7 +94,7 @@ impl Record {
     }
 }
 
-/// As text if it is that, or else as Base64.
+/// Encodes `bytes` for JSON: as text in the first element if they are UTF-8, or else as Base64 in the second.
 pub(crate) fn encode(bytes: &[u8]) -> (Option<String>, Option<String>) {
     match str::from_utf8(bytes) {
         Ok(text) => (Some(text.to_owned()), None),

@@ -23,13 +23,13 @@ const SCAN_KEYS: usize = 1000;
 /// How many bytes of values are read at a time.
 const READ_BYTES_MAX: usize = 8 << 20;
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// How many of the keys that no cluster can hold are named.
+/// How many of the keys that exceed KataKV's limits are named in the output.
 const NAMED_MAX: u64 = 10;
 const BEYOND_LIMITS: &str = "string beyond the limits";
 
 struct Source {
     connection: MultiplexedConnection,
-    /// Its address, without the password.
+    /// The server's address, without the password.
     server: ConnectionAddr,
     /// How many keys were left out, by their type.
     left_out: BTreeMap<String, u64>,
@@ -41,8 +41,8 @@ fn failed(server: &ConnectionAddr, why: impl Display) -> CliError {
     ))
 }
 
-/// A pipeline has an error for each of its commands. The first one says enough.
-fn short(error: RedisError) -> String {
+/// A short text for `error`. A pipeline has an error for each of its commands, and only the first is shown.
+fn short_message(error: RedisError) -> String {
     let whole = error.to_string();
     let first = error.into_server_errors().and_then(|errors| {
         let (_, first) = errors.first()?;
@@ -55,7 +55,7 @@ fn short(error: RedisError) -> String {
     format!("{:.200}", first.unwrap_or(whole))
 }
 
-/// Returns how many keys it has left out.
+/// Copies the strings of the Redis server or cluster at `address`. Returns how many keys were left out.
 pub(super) async fn copy(address: &str, writer: &mut Writer) -> Result<u64, CliError> {
     let target = connection_info(address)?;
     let mut source = Source::connect(target.clone()).await?;
@@ -93,7 +93,8 @@ async fn copy_cluster(
         // Since Valkey 9 a cluster may have several databases. Each primary counts only its own keys.
         left_out += note_other_databases(&source.info().await?, address, target);
         left_out += source.copy(writer).await?;
-        // Its keys may have moved to a primary that was copied before.
+        // Check that the primary still has the same slots. Otherwise its keys may have moved to a primary
+        // that was copied earlier.
         let now = primaries(&source.nodes().await?).map_err(|why| source.failed(why))?;
         if !now
             .iter()
@@ -105,9 +106,11 @@ async fn copy_cluster(
     Ok(left_out)
 }
 
-/// Returns how many keys the other databases have, unless the user has chosen a database.
+/// Prints a note for each other database that has keys. Returns the number of those keys, or 0 if the user
+/// has chosen a database.
 fn note_other_databases(info: &Info, address: &str, target: &ConnectionInfo) -> u64 {
-    let (own, mut left_out) = (target.redis_settings().db(), 0);
+    let own = target.redis_settings().db();
+    let mut left_out = 0;
     for (other, keys) in info.databases().filter(|(other, _)| *other != own) {
         let advice = how_to_select(address, target, other);
         print::note(format_args!(
@@ -172,7 +175,9 @@ impl Source {
                 .await
         };
         Ok(Source {
-            connection: connecting.await.map_err(|error| failed(&server, short(error)))?,
+            connection: connecting
+                .await
+                .map_err(|error| failed(&server, short_message(error)))?,
             server,
             left_out: BTreeMap::new(),
         })
@@ -199,7 +204,9 @@ impl Source {
             .query_async(&mut self.connection)
             .await;
         answer.map_err(|error| {
-            let (server, why, right) = (&self.server, short(error), command.join("|"));
+            let server = &self.server;
+            let why = short_message(error);
+            let right = command.join("|");
             CliError::failed(format!(
                 "Redis at {server}: cannot establish {question}: {why}\n\
                  So keys may be missing. Run the import again as a user with +{right}"
@@ -210,7 +217,7 @@ impl Source {
     /// Copies what a scan of this connection finds. Returns how many keys it has left out.
     async fn copy(&mut self, writer: &mut Writer) -> Result<u64, CliError> {
         let server = self.server.clone();
-        let failed = |error| failed(&server, short(error));
+        let failed = |error| failed(&server, short_message(error));
         let mut cursor = 0_u64;
         loop {
             let mut scan = cmd("SCAN");
@@ -237,7 +244,8 @@ impl Source {
         Ok(self.left_out.values().sum())
     }
 
-    /// The answers to these commands, for one key after the other.
+    /// Sends each of the `commands` for each of the `keys` in one pipeline, and returns the answers key by
+    /// key.
     async fn ask<T: FromRedisValue>(
         &mut self,
         commands: &[&str],
@@ -261,7 +269,7 @@ impl Source {
         for (kind, key) in self.ask::<String>(&["TYPE"], &keys).await?.into_iter().zip(keys) {
             match kind.as_str() {
                 "string" => strings.push(key),
-                // It is gone since the scan.
+                // The key has disappeared since the scan.
                 "none" => {}
                 _ => *self.left_out.entry(kind).or_default() += 1,
             }
@@ -287,9 +295,11 @@ impl Source {
         let found = self
             .ask::<(Option<Vec<u8>>, i64)>(&["GET", "PTTL"], &keys)
             .await?;
-        let (mut records, now_ms) = (Vec::new(), unix_ms());
+        let mut records = Vec::new();
+        let now_ms = unix_ms();
         for (key, found) in keys.into_iter().zip(found) {
-            // -1: it does not expire. -2: it has expired between the two commands.
+            // A TTL of -1 means that the key does not expire, and -2 that it has expired between the two
+            // commands.
             let (Some(value), ttl_ms @ -1..) = found else {
                 continue;
             };
@@ -315,9 +325,10 @@ impl Source {
     }
 }
 
-/// Keys with the lengths of their values, in parts that may be read together.
+/// Groups keys, given with the lengths of their values, into parts that are small enough to read together.
 fn in_parts<K>(sized: impl IntoIterator<Item = (K, usize)>) -> Vec<Vec<K>> {
-    let (mut parts, mut bytes) = (Vec::<Vec<K>>::new(), 0);
+    let mut parts = Vec::<Vec<K>>::new();
+    let mut bytes = 0;
     for (key, length) in sized {
         bytes += length;
         match parts.last_mut() {

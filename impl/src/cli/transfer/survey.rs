@@ -1,4 +1,4 @@
-//! What a Redis server says of itself. That decides whether a scan of it finds all keys.
+//! Parses what a Redis server reports about itself, to decide whether a scan of it finds all keys.
 
 use redis::{ConnectionAddr, ConnectionInfo};
 
@@ -20,7 +20,7 @@ impl Info {
         self.has("cluster_enabled", "1")
     }
 
-    /// Fails if its keys may be missing or old.
+    /// Fails if the server is a replica that is out of sync, whose keys may be missing or stale.
     pub(super) fn check_current(&self) -> Result<(), String> {
         match self.has("role", "slave") && !self.has("master_link_status", "up") {
             true => Err("it is a replica that is not in sync with its primary. Import from the primary. If that is gone for \
@@ -29,7 +29,7 @@ impl Info {
         }
     }
 
-    /// The databases that have keys, each with their number.
+    /// The index and the number of keys of each database that has keys.
     pub(super) fn databases(&self) -> impl Iterator<Item = (i64, u32)> {
         self.fields().filter_map(|(name, value)| {
             let keys = value.split(',').next()?.strip_prefix("keys=")?;
@@ -44,12 +44,13 @@ impl Info {
 /// A node of a Redis Cluster that has slots.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Primary {
-    /// `None` for the node that was asked.
+    /// The node's host and port. `None` for the node that was asked.
     pub(super) address: Option<(String, u16)>,
     pub(super) slots: Vec<(u16, u16)>,
 }
 
-/// The primaries in an answer to `CLUSTER NODES`. Fails unless each slot is at rest on one of them.
+/// The primaries in an answer to `CLUSTER NODES`. Fails unless every slot has a primary and none is being
+/// migrated.
 pub(super) fn primaries(nodes: &str) -> Result<Vec<Primary>, String> {
     if nodes.contains(" [") {
         return Err("slots of its cluster are being migrated. Wait until that has ended".into());
@@ -86,7 +87,8 @@ fn primary(line: &str) -> Option<Primary> {
 }
 
 impl Primary {
-    /// How to connect to it, with the password and the encryption of the node that was asked.
+    /// The connection settings for this primary, with the password and the encryption of the node that was
+    /// `asked`.
     pub(super) fn beside(&self, asked: &ConnectionInfo) -> ConnectionInfo {
         let mut address = asked.addr().clone();
         match (self.address.clone(), &mut address) {

@@ -38,10 +38,10 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
     let client = args.target.client(None)?;
-    // The layout comes first, so that nodes which the configuration lacks are asked, too.
+    // Fetch the layout first, so that nodes which the configuration lacks are asked too.
     let began = Instant::now();
     let (layout, cause) = match client.layout().await {
-        // The status would take as long, for the same error.
+        // Stop here. Asking for the status would take as long, and end in the same error.
         Err(Error::Unavailable { attempts }) if began.elapsed() >= client.timeout() => {
             return Err(no_answer(&attempts, attempts.cause));
         }
@@ -80,11 +80,12 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
     ))
 }
 
-/// Stands before all other advice, because a status cannot tell a failed read from a wrong checksum.
+/// Printed before all other advice about damage, because a status cannot distinguish a failed read from a
+/// wrong checksum.
 const MAY_PASS: &str = "First read the log of each node below. If it says only that files `cannot be read`, the data may be intact: \
     discard nothing, and make the disk readable. The node then recovers by itself, and its finding ends\n";
 
-/// Stands before the advice for each node, which it restricts.
+/// Printed if several nodes are damaged. It comes before the advice for each node, which it restricts.
 const SEVERAL_DAMAGED: &str = "Several nodes are damaged. Leave them running, and make a `katakv backup` first. If all three \
     replicas of a partition are on damaged nodes, as when all nodes are damaged, rebuild none, because any of them may be the last \
     intact one: stop the clients, back up, and restore that backup. Otherwise rebuild one at a time, as below: stop the next one only \
@@ -94,7 +95,8 @@ const SEVERAL_DAMAGED: &str = "Several nodes are damaged. Leave them running, an
 
 /// The age of each node's last scrub pass, and the damaged files.
 fn scrubs(health_reports: &[HealthReport]) -> String {
-    let (mut ages, mut findings) = (Vec::new(), String::new());
+    let mut ages = Vec::new();
+    let mut findings = String::new();
     for HealthReport { node, scrub, .. } in health_reports {
         let Some(scrub) = scrub else {
             ages.push(format!("{node} off or unknown"));
@@ -138,7 +140,7 @@ fn tolerance(reports: Reports<'_>, layout: Option<&Layout>) -> String {
     links.chain(tolerance).collect()
 }
 
-/// `stopped: n0 has stopped p3 ...`
+/// The lines that say what a node has stopped or waits for, such as `stopped: n0 has stopped p3 ...`.
 fn lines(Hindrances { node, waits, stopped }: &Hindrances) -> impl Iterator<Item = String> {
     let texts = [("stopped", stopped), ("waiting", waits)].into_iter();
     texts.filter_map(move |(kind, text)| Some(format!("{kind}: {node} {}\n", text.as_ref()?)))

@@ -35,7 +35,7 @@ pub(super) fn of(status: &ClusterStatus, layout: Option<&Layout>) -> String {
         table.add_row(replicas.fold(row!(of.partition, leader, of.epoch), Row::with_cell));
     }
     let _ = write!(text, "{table}\n{}", disk_use(status));
-    // Until then the configuration says it.
+    // List the nodes only once the layout has changed. Until then, the configuration file lists them.
     for layout in layout.iter().filter(|layout| layout.version() > 0) {
         let _ = write!(text, "\n{}", nodes(layout));
     }
@@ -101,7 +101,8 @@ fn disk_use(status: &ClusterStatus) -> Table {
     table
 }
 
-/// What keeps the cluster from having every entry three times, or the table from being right.
+/// Warnings about anything that keeps the cluster from having three copies of every entry, or makes the table
+/// wrong.
 fn warnings(status: &ClusterStatus) -> Vec<String> {
     let mut warnings = Vec::new();
     for (place, state) in (0..=u8::MAX).map(NodeId).zip(&status.nodes) {
@@ -115,7 +116,8 @@ fn warnings(status: &ClusterStatus) -> Vec<String> {
     for (of, led) in partitions(status).filter_map(|of| of.led.map(|led| (of, led))) {
         let partition = led.partition;
         for lag @ FollowerLag { node, entries, bytes } in led.followers.iter().filter(|lag| lag.entries > 0) {
-            let (bound, size) = (if of.may_lack_less(lag) { "at most " } else { "" }, size(*bytes));
+            let bound = if of.may_lack_less(lag) { "at most " } else { "" };
+            let size = size(*bytes);
             warnings.push(format!(
                 "behind: {node} lacks {bound}{entries} entries of {partition}, about {size}"
             ));

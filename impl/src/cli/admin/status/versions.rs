@@ -51,7 +51,7 @@ fn waits_for(versions: &ClusterVersions) -> Option<String> {
     Some(format!("version {version} waits for {whom}. {way_back}"))
 }
 
-/// Adds them to the JSON of a status. What is not known is `null`.
+/// Adds the `versions` to the JSON of a status. Unknown values are `null`.
 pub(super) fn add_json(status: &mut Value, versions: Option<&ClusterVersions>) {
     let program = |Greeting { speaks, release }| json!({ "program": release.to_string(), "oldest": speaks.oldest, "newest": speaks.newest });
     let of_node = |of: &NodeVersions| {

@@ -98,7 +98,7 @@ impl Children {
             .map_err(|error| cannot_start(&child.name, error))
     }
 
-    /// The most memory that one of them has taken since it started.
+    /// The highest peak memory use among the children, each since its start.
     pub(crate) fn memory_peak_mib(&self) -> Result<u64, CliError> {
         let higher = |peak: u64, child: &Member| Some(child.process.memory_peak_mib()?.max(peak));
         let peak = self.0.iter().try_fold(0, higher);
@@ -108,7 +108,8 @@ impl Children {
     /// A line about each child: its name, address and process id.
     pub(crate) fn lines(&self) -> impl Iterator<Item = String> {
         self.0.iter().map(|child| {
-            let (address, pid) = (child.address.to_string(), child.process.pid());
+            let address = child.address.to_string();
+            let pid = child.process.pid();
             format!("  {:<7} {address:<16} pid {pid}", child.name)
         })
     }

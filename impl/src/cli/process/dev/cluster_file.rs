@@ -16,7 +16,7 @@ use toml_edit::{DocumentMut, Formatted, Item, Value};
 /// The ports that the options ask for: the router's, those of the nodes, and the router's ports for Redis and HTTP.
 pub(super) type Addresses = Vec<SocketAddr>;
 
-/// Ends the line of a setting that is there only for as long as its option is given.
+/// The comment that marks a setting which stays in the file only for as long as its option is given.
 const BY_OPTION: &str = " # only while `katakv dev` has --split-transactions";
 
 pub(super) struct ClusterFile(DocumentMut);
@@ -66,7 +66,7 @@ reserve_bytes = {reserve_bytes} # less on a small disk
         text.parse().map(ClusterFile).map_err(io::Error::other)
     }
 
-    /// Puts each of the `new` addresses in place of the `old` one.
+    /// Replaces each of the `old` addresses with the corresponding `new` one.
     pub(super) fn move_to(&mut self, old: &Addresses, new: &Addresses) {
         struct Move<'a>(&'a Addresses, &'a Addresses);
         impl VisitMut for Move<'_> {
@@ -88,7 +88,7 @@ reserve_bytes = {reserve_bytes} # less on a small disk
         self.set(["security", "credentials"], dir.to_string_lossy().as_ref().into());
     }
 
-    /// Follows the option --split-transactions, unless the user has set that key.
+    /// Adds or removes the setting for `--split-transactions`, unless the user has set that key.
     pub(super) fn split_transactions(&mut self, splits: bool) {
         let [section, key] = ["redis", "split_transactions"];
         let value = self

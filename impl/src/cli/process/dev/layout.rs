@@ -30,9 +30,9 @@ pub(crate) struct Layout {
     pub(crate) http: SocketAddr,
     pub(crate) nodes: Vec<SocketAddr>,
     placement: Placement,
-    /// With TLS: the credentials of the client `admin`. Those of the others are beside them.
+    /// The credentials of the client `admin`, if TLS is on. The other credentials are in sibling directories.
     pub(crate) admin: Option<Credentials>,
-    /// Held while this cluster runs.
+    /// The lock on the directory, held while this cluster runs.
     _lock: File,
 }
 
@@ -42,7 +42,7 @@ pub(crate) struct Options {
     /// The router gets this port, and the nodes the next ones. The last two are for clients of Redis, and for the status page.
     pub(crate) port: u16,
     pub(crate) nodes: u8,
-    /// A cluster that has had credentials keeps them without this.
+    /// Whether to turn TLS on. A cluster that already has credentials keeps using them even if this is false.
     pub(crate) tls: bool,
     pub(crate) split_transactions: bool,
 }
@@ -54,21 +54,23 @@ impl Options {
     }
 }
 
-/// In the directory while the nodes are being initialized.
+/// The marker file that is in the directory while the nodes are being initialized.
 const UNFINISHED: &str = "unfinished";
-/// The last value of --port. It tells the addresses that `dev` has written from those of the user.
+/// The file with the last value of `--port`. It distinguishes the addresses that `dev` has written from the
+/// user's.
 const PORT: &str = "port";
 
 impl Layout {
     /// Checks that the ports are free, and creates what is missing.
     pub(crate) fn prepare(data: PathBuf, options: Options) -> Result<Layout, CliError> {
         let placement = Placement::spread(options.nodes.into()).map_err(CliError::usage)?;
-        let (port, addresses) = (options.port, options.addresses_from(options.port));
+        let port = options.port;
+        let addresses = options.addresses_from(options.port);
         let [router, ref nodes @ .., redis, http] = addresses[..] else {
             unreachable!("the router has three addresses");
         };
         for address in &addresses {
-            // This error is better than a child's, and comes earlier.
+            // Try the port now, which gives an earlier and clearer error than a child would.
             TcpListener::bind(address).map_err(|error| {
                 CliError::failed(format!(
                     "cannot listen at {address}: {error}. `dev` needs the ports {port} to {}: stop what uses \
@@ -95,7 +97,8 @@ impl Layout {
         let mut credentials = None;
         let mut content = if file.exists() {
             let before = config::load(&file)?;
-            let (dir, had) = (data.display(), before.nodes().addresses);
+            let dir = data.display();
+            let had = before.nodes().addresses;
             if had.len() != nodes.len() {
                 let why = format!(
                     "{dir} has a cluster of {} nodes. Choose these, or another --data",
@@ -109,7 +112,8 @@ impl Layout {
                 .ok()
                 .and_then(|text| text.parse().ok());
             let last_port = last_port.unwrap_or_else(|| {
-                // 0.9.0 has written the whole file from its options.
+                // Without the file `port`, the cluster is from 0.9.0, which wrote the whole configuration
+                // from its options.
                 content.forget_split_transactions();
                 match had[0] {
                     Address::Ip(first) => first.port().saturating_sub(1),
@@ -123,7 +127,7 @@ impl Layout {
         };
         let admin = (options.tls || credentials.is_some()).then(|| make_credentials(&data, options.nodes));
         let admin = admin.transpose()?;
-        // The directory may have been moved.
+        // Set the path of the credentials if it is missing or stale. The directory may have been moved.
         if let Some(admin) = admin
             .as_ref()
             .filter(|_| credentials.is_none_or(|named| !named.exists()))
@@ -156,7 +160,9 @@ impl Layout {
         };
         let redis = edited(stored.router.redis.clone()).unwrap_or(redis);
         let http = edited(stored.router.http.clone()).unwrap_or(http);
-        let (cluster, nodes, placement) = (stored.cluster, nodes.to_vec(), stored.nodes().placement);
+        let cluster = stored.cluster;
+        let nodes = nodes.to_vec();
+        let placement = stored.nodes().placement;
         let layout = Layout {
             data,
             cluster,
@@ -172,8 +178,8 @@ impl Layout {
         Ok(layout)
     }
 
-    /// Initializes the nodes, if none of them has any data, or an earlier attempt has not come to its end. If only some
-    /// have none, these have lost it.
+    /// Initializes the nodes if none of them has any data, or if an earlier attempt did not finish. If only
+    /// some nodes have no data, they have lost it.
     fn initialize(&self) -> Result<(), CliError> {
         let unfinished = self.data.join(UNFINISHED);
         let is_new = |id| directory::is_empty(&self.node_data(id)).unwrap_or(false);
@@ -196,7 +202,7 @@ impl Layout {
         fs::remove_file(&unfinished).map_err(CliError::failed)
     }
 
-    /// What a node's data directory must fit.
+    /// The configuration that the data directory of `node` must match.
     pub(crate) fn server_config(&self, node: usize) -> ServerConfig {
         ServerConfig::new(
             self.cluster,
@@ -213,7 +219,8 @@ impl Layout {
         }
     }
 
-    /// A client that asks the nodes without the router. It is patient: one machine runs them all, and may be busy.
+    /// A client that talks to the nodes without the router. Its timeout is long, because one machine runs all
+    /// nodes and may be busy.
     pub(crate) fn client(&self) -> Client {
         let options = ClientOptions {
             timeout: Duration::from_secs(60),
@@ -237,17 +244,15 @@ impl Layout {
     }
 }
 
-/// Makes what is missing, and returns the credentials of the client `admin`.
+/// Creates any missing credentials, and returns those of the client `admin`.
 fn make_credentials(data: &Path, nodes: u8) -> Result<Credentials, CliError> {
-    let (dir, wanted) = (
-        fs::canonicalize(data)
-            .map_err(CliError::failed)?
-            .join("credentials"),
-        Wanted {
-            nodes,
-            ..Wanted::default()
-        },
-    );
+    let dir = fs::canonicalize(data)
+        .map_err(CliError::failed)?
+        .join("credentials");
+    let wanted = Wanted {
+        nodes,
+        ..Wanted::default()
+    };
     authority::issue(&dir, &wanted).map_err(CliError::failed)?;
     Credentials::open(dir.join("admin")).map_err(CliError::failed)
 }

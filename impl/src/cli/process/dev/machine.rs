@@ -3,7 +3,8 @@
 use rustix::process::{Resource, getrlimit, setrlimit};
 use std::path::Path;
 
-/// macOS allows no more, whatever its hard limit says. Its default is 256.
+/// The limit of open files that `dev` asks for. macOS allows no more, whatever its hard limit says, and its
+/// default is 256.
 const FILES_WANTED: u64 = 10_240;
 
 /// Lets the children open more files, as far as the hard limit allows.
@@ -15,7 +16,7 @@ pub(super) fn allow_open_files() {
     let _ = setrlimit(Resource::Nofile, limit);
 }
 
-/// The first of `reserves` that leaves most of the free space at `dir` for data, or else none.
+/// The first of `reserves` that leaves most of the free space at `dir` for data, or else 0.
 pub(super) fn reserve_bytes(dir: &Path, reserves: [u64; 2]) -> u64 {
     let free = rustix::fs::statvfs(dir).map_or(u64::MAX, |stat| stat.f_bavail.saturating_mul(stat.f_frsize));
     reserves

@@ -63,7 +63,7 @@ pub(crate) struct Args {
     split_transactions: bool,
 }
 
-/// The router, thirty nodes, and two more ports come after it.
+/// The highest port for the router. The ports of up to thirty nodes, and two more, must fit after it.
 pub(crate) const PORT_MAX: i64 = 65_535 - NODES_MAX as i64 - 2;
 
 /// How often to check whether the children are running.
@@ -138,7 +138,8 @@ fn print_examples(layout: &Layout) {
         options += &format!(" --credentials {}", credentials.display());
     }
     let redis = layout.redis.port();
-    // Other users of the machine can read the arguments of a process, but not its environment.
+    // Pass the token in the environment. Other users of the machine can read a process's arguments, but not
+    // its environment.
     let (token, tls) = match layout.credentials("write") {
         Some(credentials) => (
             format!("REDISCLI_AUTH=$(cat {}) ", credentials.join("token").display()),
