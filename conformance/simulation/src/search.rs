@@ -146,7 +146,7 @@ fn run_all(
             }
             let seed = &seeds[place];
             let mut run = match place {
-                _ if place % BATCH == 0 => run_twice(seed, left_out),
+                _ if place.is_multiple_of(BATCH) => run_twice(seed, left_out),
                 _ => run(seed, left_out),
             };
             match &mut run {
