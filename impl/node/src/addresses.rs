@@ -15,12 +15,12 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
 
-const JOIN_ASKED_EVERY: Duration = Duration::from_secs(1);
+const JOIN_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Addresses are compared often after a start, and seldom later, because a difference may be permanent.
-const COMPARED_EVERY: Duration = Duration::from_millis(100);
-const COMPARED_OFTEN: u32 = 100;
-const LATER_COMPARED_EVERY: Duration = Duration::from_secs(5);
+const EARLY_COMPARE_INTERVAL: Duration = Duration::from_millis(100);
+const EARLY_COMPARISONS: u32 = 100;
+const LATE_COMPARE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Asks the nodes of `join` for their ids and layouts while a peer is silent. A node that has met another
 /// history does not ask, because it can trust no answer. Never returns.
@@ -29,7 +29,7 @@ pub async fn find_peers(cluster: Cluster, health: Arc<Health>) {
         if health.peers().any(|(_, peer)| peer == PeerHealth::Silent) && !health.bootstrap.knows_stranger() {
             cluster.ask_join().await;
         }
-        sleep(JOIN_ASKED_EVERY).await;
+        sleep(JOIN_POLL_INTERVAL).await;
     }
 }
 
@@ -58,7 +58,7 @@ pub async fn correct_list(own: NodeId, configured: Vec<Address>, cluster: Cluste
                 for other in differences.iter().filter(|difference| difference.node != own) {
                     found.extend(probe(&cluster, other).await);
                 }
-                found.extend(displaced(own, &differences, &found));
+                found.extend(own_correction(own, &differences, &found));
                 let _ = correct(without_conflicts(found, &layout)).await;
             }
             Ok(Err(UpgradeReply::Refused(Refusal::NotLeader { leader: Some(leader) }))) => {
@@ -74,27 +74,27 @@ pub async fn correct_list(own: NodeId, configured: Vec<Address>, cluster: Cluste
             _ => {}
         }
         sleep(match round {
-            ..COMPARED_OFTEN => COMPARED_EVERY,
-            _ => LATER_COMPARED_EVERY,
+            ..EARLY_COMPARISONS => EARLY_COMPARE_INTERVAL,
+            _ => LATE_COMPARE_INTERVAL,
         })
         .await;
     }
 }
 
 /// A node whose configured address might replace its listed one.
-struct Difference {
+struct AddressMismatch {
     node: NodeId,
     configured: Address,
     listed: Address,
 }
 
 /// Compares the configuration with the list. Leaves out addresses that are of no use on other machines.
-fn differences(configured: &[Address], layout: &Layout) -> Vec<Difference> {
+fn differences(configured: &[Address], layout: &Layout) -> Vec<AddressMismatch> {
     let difference = |(node, listed): (NodeId, &Address)| {
         let own = configured.get(usize::from(node.0))?;
         let is_private = matches!(own, Address::Ip(own) if own.ip().is_unspecified())
             || own.is_local() && !listed.is_local();
-        (own != listed && !is_private && !layout.list().is_former(node, own)).then(|| Difference {
+        (own != listed && !is_private && !layout.list().is_former(node, own)).then(|| AddressMismatch {
             node,
             configured: own.clone(),
             listed: listed.clone(),
@@ -111,8 +111,8 @@ async fn listing_epoch(inbox: &Inbox) -> Option<Epoch> {
 }
 
 /// Returns the node and its configured address, if the node answers only there.
-async fn probe(cluster: &Cluster, difference: &Difference) -> Option<(NodeId, Address)> {
-    let Difference {
+async fn probe(cluster: &Cluster, difference: &AddressMismatch) -> Option<(NodeId, Address)> {
+    let AddressMismatch {
         node,
         configured,
         listed,
@@ -130,9 +130,9 @@ async fn probe(cluster: &Cluster, difference: &Difference) -> Option<(NodeId, Ad
 
 /// The leader's own correction, if another node was `found` at the leader's listed address, as after a swap.
 /// Both must then change in one step, because the list refuses two nodes at one address.
-fn displaced(
+fn own_correction(
     leader: NodeId,
-    differences: &[Difference],
+    differences: &[AddressMismatch],
     found: &[(NodeId, Address)],
 ) -> Option<(NodeId, Address)> {
     let own = differences.iter().find(|difference| difference.node == leader)?;
@@ -164,7 +164,7 @@ mod tests {
         let at = |port| Address::Name("db".into(), port);
         let layout = Layout::of(&Nodes::new([1, 2, 3].map(at).into(), None).unwrap());
         let differences = differences(&[2, 1, 4].map(at), &layout);
-        let after_finding = |node, port| displaced(NodeId(0), &differences, &[(NodeId(node), at(port))]);
+        let after_finding = |node, port| own_correction(NodeId(0), &differences, &[(NodeId(node), at(port))]);
         assert_eq!(after_finding(1, 1), Some((NodeId(0), at(2))));
         assert_eq!(after_finding(2, 4), None);
     }

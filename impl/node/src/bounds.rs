@@ -47,7 +47,7 @@ pub(crate) const REPLY_BYTES_PER_ITERATION: usize = 32 << 20;
 /// whatever the request asks for.
 pub(crate) const READ_WAIT_MAX: Duration = Duration::from_secs(10);
 /// How many requests a node defers. Above this, they are answered `NotCaughtUp` or `NotYet` at once.
-pub(crate) const DEFERRED_MAX: usize = 16 << 10;
+pub(crate) const DEFERRED_REQUESTS_MAX: usize = 16 << 10;
 
 /// How many snapshots are open for clients.
 pub(crate) const CLIENT_SNAPSHOTS_MAX: usize = 16;
@@ -75,15 +75,15 @@ pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// node. Without this delay, two nodes would replace their connections in turn, for ever.
 pub(crate) const PEER_CONNECTION_NEW_FOR: Duration = Duration::from_secs(5);
 /// For how long a peer's answer about its health counts. After that the peer is silent.
-pub(crate) const HEALTH_KNOWN_FOR: Duration = Duration::from_secs(1);
+pub(crate) const HEALTH_ANSWER_VALID_FOR: Duration = Duration::from_secs(1);
 
 // The node itself.
 
 /// How often the node checks its own health, and asks its peers for theirs.
-pub(crate) const EXAMINED_EVERY: Duration = Duration::from_millis(200);
+pub(crate) const HEALTH_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 /// How long a replica may lack a leader, or leave committed entries unapplied, before it counts as far
 /// behind. An election takes less time.
-pub(crate) const CURRENT_FOR: Duration = Duration::from_secs(1);
+pub(crate) const REPLICA_LAG_MAX: Duration = Duration::from_secs(1);
 /// How many events a worker handles in one iteration.
 pub(crate) const EVENTS_PER_ITERATION_MAX: usize = 4096;
 /// How often a node measures the free space on its disk while it writes. Between two measurements it writes

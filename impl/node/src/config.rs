@@ -243,7 +243,7 @@ impl ServerConfig {
             cluster: self.cluster,
             id: self.id,
             placement: self.nodes.placement,
-            limits: self.timing.fit(self.limits),
+            limits: self.timing.adjust_limits(self.limits),
             wal: self.wal,
         }
     }

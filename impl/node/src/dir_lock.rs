@@ -15,12 +15,12 @@ use tokio::sync::oneshot;
 /// The running node's share of the lock.
 #[derive(Debug)]
 pub(crate) struct DirLock {
-    locked: Arc<Locked>,
+    locked: Arc<LockedDir>,
     unlocked: oneshot::Receiver<()>,
 }
 
 #[derive(Debug)]
-struct Locked {
+struct LockedDir {
     /// A writer holds this mutex, so that two writes of one file never overlap.
     dir: Mutex<PathBuf>,
     _lock: Lock,
@@ -32,7 +32,7 @@ impl DirLock {
     /// Takes over `lock`, which keeps other processes out of `dir`.
     pub(crate) fn new(dir: PathBuf, lock: Lock) -> DirLock {
         let (sender, unlocked) = oneshot::channel();
-        let locked = Arc::new(Locked {
+        let locked = Arc::new(LockedDir {
             dir: Mutex::new(dir),
             _lock: lock,
             _unlocked: sender,
@@ -59,7 +59,7 @@ impl DirLock {
 /// Writes the metadata files of a running node. An idle writer does not keep the directory locked. The default
 /// writer has no directory, and refuses every write.
 #[derive(Clone, Debug, Default)]
-pub struct DirWriter(Weak<Locked>);
+pub struct DirWriter(Weak<LockedDir>);
 
 impl DirWriter {
     /// Calls `write` with the directory's path on a blocking thread, one write at a time. The write runs to its
@@ -83,7 +83,7 @@ impl DirLock {
     }
 
     /// Begins a write that hangs until the returned guard is dropped. All later writes wait behind it.
-    pub(crate) async fn hang(&self) -> impl Sized + use<> {
+    pub(crate) async fn begin_hung_write(&self) -> impl Sized + use<> {
         let (began, has_begun) = oneshot::channel();
         let (guard, gate) = oneshot::channel::<()>();
         let write = move |_: &Path| {

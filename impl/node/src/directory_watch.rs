@@ -15,9 +15,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 /// How often the node checks that its directory still exists.
-const LOOKS_EVERY: Duration = Duration::from_secs(2);
+const CHECK_PAUSE: Duration = Duration::from_secs(2);
 /// The number of checks between two renewals of `origin`, if the node writes. A renewal costs three syncs.
-const LOOKS_UNTIL_RENEWAL: u64 = 5;
+const CHECKS_PER_RENEWAL: u64 = 5;
 
 /// Watches the data directory of a running node.
 #[derive(Debug)]
@@ -46,7 +46,7 @@ impl DirectoryWatch {
     }
 
     /// Makes each renewal of `origin` sync this file, too.
-    pub(crate) fn syncing(self, synced_file: Arc<SyncedFile>) -> DirectoryWatch {
+    pub(crate) fn with_synced_file(self, synced_file: Arc<SyncedFile>) -> DirectoryWatch {
         let synced_file = Some(synced_file);
         DirectoryWatch { synced_file, ..self }
     }
@@ -60,22 +60,22 @@ impl DirectoryWatch {
     /// could still write to its open files, but would acknowledge writes that no restart can recover.
     pub(crate) async fn run(&self) -> OpenError {
         loop {
-            if let Some(lost) = self.look_repeatedly(LOOKS_UNTIL_RENEWAL).await {
+            if let Some(lost) = self.poll_for_lost_file(CHECKS_PER_RENEWAL).await {
                 return lost;
             }
             // The renewal can hang, or wait behind another write that hangs, so the watch keeps looking.
             tokio::select! {
                 biased;
                 () = self.renew_if_written() => {}
-                Some(lost) = self.look_repeatedly(u64::MAX) => return lost,
+                Some(lost) = self.poll_for_lost_file(u64::MAX) => return lost,
             }
         }
     }
 
     /// Looks for a lost file up to `looks` times, with a pause before each look.
-    async fn look_repeatedly(&self, looks: u64) -> Option<OpenError> {
+    async fn poll_for_lost_file(&self, looks: u64) -> Option<OpenError> {
         for _ in 0..looks {
-            tokio::time::sleep(LOOKS_EVERY).await;
+            tokio::time::sleep(CHECK_PAUSE).await;
             if let Some(lost) = self.lost_file().await {
                 return Some(lost);
             }
@@ -128,7 +128,7 @@ mod tests {
     use std::pin::pin;
     use tokio::time::{advance, resume, timeout};
 
-    const RENEWED_EVERY: Duration = LOOKS_EVERY.saturating_mul(LOOKS_UNTIL_RENEWAL as u32);
+    const RENEWED_EVERY: Duration = CHECK_PAUSE.saturating_mul(CHECKS_PER_RENEWAL as u32);
 
     fn init(dir: &Path) {
         let nodes = [SocketAddr::from(([127, 0, 0, 1], 1)); 3];
@@ -148,7 +148,7 @@ mod tests {
             init(dir.path());
             let watch = DirectoryWatch::begin(dir.path().to_owned(), DirWriter::default());
             fs::remove_file(dir.path().join(name)).unwrap();
-            let lost = timeout(2 * LOOKS_EVERY, watch.run()).await.expect(name);
+            let lost = timeout(2 * CHECK_PAUSE, watch.run()).await.expect(name);
             assert!(lost.needs_rebuild() && lost.to_string().contains(name), "{lost}");
         }
     }
@@ -177,12 +177,12 @@ mod tests {
         assert!(passes(&while_it_runs), "an idle node writes nothing");
         watch.note_write();
         assert!(
-            timeout(RENEWED_EVERY - LOOKS_EVERY / 2, watch.run())
+            timeout(RENEWED_EVERY - CHECK_PAUSE / 2, watch.run())
                 .await
                 .is_err()
         );
         assert!(passes(&while_it_runs));
-        assert!(timeout(RENEWED_EVERY + LOOKS_EVERY, watch.run()).await.is_err());
+        assert!(timeout(RENEWED_EVERY + CHECK_PAUSE, watch.run()).await.is_err());
         assert!(!passes(&while_it_runs));
 
         fs::write(&file, before_the_start).unwrap();
@@ -196,7 +196,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         init(dir.path());
         let lock = DirLock::of(dir.path());
-        let _hung_write = lock.hang().await;
+        let _hung_write = lock.begin_hung_write().await;
         let watch = DirectoryWatch::begin(dir.path().to_owned(), lock.writer());
         watch.note_write();
         let mut running = pin!(watch.run());
@@ -204,11 +204,11 @@ mod tests {
         while watch.has_written.load(Ordering::Relaxed) {
             tokio::select! {
                 lost = &mut running => panic!("nothing is lost yet: {lost}"),
-                () = advance(LOOKS_EVERY) => {}
+                () = advance(CHECK_PAUSE) => {}
             }
         }
         fs::remove_file(dir.path().join("wal/newest")).unwrap();
-        advance(LOOKS_EVERY).await;
+        advance(CHECK_PAUSE).await;
         // The real clock only ends the test if the watch has stopped looking.
         resume();
         let lost = timeout(Duration::from_secs(60), running).await.unwrap();
@@ -222,7 +222,7 @@ mod tests {
         origin::mark(dir.path()).unwrap();
         let watch = DirectoryWatch::begin(dir.path().to_owned(), DirWriter::default());
         dir.close().unwrap();
-        let ended = timeout(2 * LOOKS_EVERY, watch.run()).await;
+        let ended = timeout(2 * CHECK_PAUSE, watch.run()).await;
         assert_matches!(ended, Ok(OpenError::MissingPart { .. }));
         assert!(timeout(RENEWED_EVERY, unmarked.run()).await.is_err());
     }
@@ -236,7 +236,7 @@ mod tests {
         let watch = DirectoryWatch::begin(dir.clone(), DirWriter::default());
         fs::remove_dir_all(&dir).unwrap();
         init(&dir);
-        let lost = timeout(2 * LOOKS_EVERY, watch.run()).await.unwrap();
+        let lost = timeout(2 * CHECK_PAUSE, watch.run()).await.unwrap();
         assert!(
             lost.needs_rebuild() && lost.to_string().contains("data/wal"),
             "{lost}"

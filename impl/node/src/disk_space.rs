@@ -91,7 +91,7 @@ impl DiskSpace {
         match request.write_level() {
             None => true,
             Some(_) if self.is_full() => false,
-            Some(_) => !self.is_low() || !need_room(request.ops(), request.transaction()),
+            Some(_) => !self.is_low() || !may_increase_usage(request.ops(), request.transaction()),
         }
     }
 
@@ -128,7 +128,7 @@ impl DiskSpace {
             (0, _) => !(makes_no_record && message.epoch() <= own),
             (1, Message::Append { entries, .. }) => entries
                 .iter()
-                .any(|entry| need_room(entry.payload.ops(), entry.payload.transaction())),
+                .any(|entry| may_increase_usage(entry.payload.ops(), entry.payload.transaction())),
             _ => false,
         }
     }
@@ -192,7 +192,7 @@ impl DiskSpace {
 
 /// Whether a write with the changes `ops` may increase the disk usage. `transaction` is set if the write is
 /// one. A transaction without changes takes room in the log, and frees none.
-pub(crate) fn need_room(ops: &[Op], transaction: Option<&Transaction>) -> bool {
+pub(crate) fn may_increase_usage(ops: &[Op], transaction: Option<&Transaction>) -> bool {
     transaction.is_some_and(|transaction| transaction.ops.is_empty())
         || ops.iter().any(|op| !matches!(op, Op::Delete { .. }))
 }

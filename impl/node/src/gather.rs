@@ -19,9 +19,9 @@ pub struct Report {
     pub unfit_followers: Option<Vec<(NodeId, TransferBlocker)>>,
 }
 
-pub struct Gather(Mutex<Parts>);
+pub struct Gather(Mutex<PartialReports>);
 
-struct Parts {
+struct PartialReports {
     found: Vec<Report>,
     /// How many workers have not added their part.
     missing: usize,
@@ -33,7 +33,7 @@ pub(crate) type Callback = Box<dyn FnOnce(Vec<Report>) + Send>;
 impl Gather {
     /// Creates a collection that calls `callback` once all `workers` have added their parts.
     pub(crate) fn new(workers: usize, callback: Callback) -> Gather {
-        Gather(Mutex::new(Parts {
+        Gather(Mutex::new(PartialReports {
             found: Vec::new(),
             missing: workers,
             callback: Some(callback),

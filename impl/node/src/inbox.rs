@@ -73,7 +73,7 @@ impl Inbox {
     }
 
     /// The index of the worker that has a partition.
-    pub(crate) fn worker_of(&self, partition: Partition) -> usize {
+    pub(crate) fn worker_index(&self, partition: Partition) -> usize {
         usize::from(partition.0) % self.workers()
     }
 
@@ -86,7 +86,7 @@ impl Inbox {
         connection: Arc<ConnectionHandle>,
         permit: OwnedSemaphorePermit,
     ) {
-        let worker = self.worker_of(frame.partition);
+        let worker = self.worker_index(frame.partition);
         let event = Event::Peer {
             from,
             frame,
@@ -106,7 +106,7 @@ impl Inbox {
     pub(crate) fn push_request(&self, request: ClientRequest, reply_slot: ReplySlot) {
         let worker = request
             .partition()
-            .map_or(0, |partition| self.worker_of(partition));
+            .map_or(0, |partition| self.worker_index(partition));
         self.send(worker, Event::Client { request, reply_slot });
     }
 
@@ -117,7 +117,7 @@ impl Inbox {
     ) -> oneshot::Receiver<ChangeResult> {
         let (sender, result) = oneshot::channel();
         self.send(
-            self.worker_of(partition),
+            self.worker_index(partition),
             Event::ChangeLayout(partition, change, sender),
         );
         result
@@ -163,7 +163,7 @@ impl Inbox {
             GroupResult::Synced { synced, .. } => {
                 let mut parts = vec![Vec::new(); self.workers()];
                 for synced in synced {
-                    parts[self.worker_of(Partition(synced.partition))].push(synced);
+                    parts[self.worker_index(Partition(synced.partition))].push(synced);
                 }
                 let parts = parts.into_iter().enumerate();
                 for (worker, part) in parts.filter(|(_, part)| !part.is_empty()) {
@@ -206,7 +206,7 @@ mod tests {
     fn the_workers_share_the_partitions() {
         let (inbox, _events) = Inbox::new(3);
         let mut partitions = [0; 3];
-        Partition::all().for_each(|partition| partitions[inbox.worker_of(partition)] += 1);
+        Partition::all().for_each(|partition| partitions[inbox.worker_index(partition)] += 1);
         assert_eq!(partitions, [4, 3, 3]);
     }
 }

@@ -279,7 +279,7 @@ impl Lockstep {
         Ok(Flushed {
             applied: snapshot.applied(),
             items: codec::encode(&snapshot.page(None, usize::MAX)?.items).into(),
-            quarantine: quarantine(self.driver.node(partition)),
+            quarantine: quarantined_entries(self.driver.node(partition)),
         })
     }
 
@@ -297,7 +297,11 @@ impl Lockstep {
             let data = self.driver.stores().dump(partition)?;
             self.dumped.insert(partition, (applied, data));
         }
-        let store = MemStore::new(applied, self.dumped[&partition].1.clone(), quarantine(node));
+        let store = MemStore::new(
+            applied,
+            self.dumped[&partition].1.clone(),
+            quarantined_entries(node),
+        );
         Ok(node.to_mem(store, SnapshotData::clone))
     }
 
@@ -312,7 +316,7 @@ impl Lockstep {
     }
 }
 
-fn quarantine(node: &Replica) -> Vec<Entry> {
+fn quarantined_entries(node: &Replica) -> Vec<Entry> {
     node.store().quarantined(EntryId::ZERO, usize::MAX, usize::MAX)
 }
 

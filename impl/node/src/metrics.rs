@@ -21,7 +21,7 @@ use std::time::Duration;
 
 /// The kinds of requests that have metrics of their own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Kind {
+pub(crate) enum RequestKind {
     Write,
     Read,
     LinearizableRead,
@@ -103,7 +103,7 @@ impl Default for Metrics {
     fn default() -> Metrics {
         let mut registry = Registry::with_prefix("katakv");
         let mut timed = |name: &str, help: &str| {
-            let histogram = histogram();
+            let histogram = latency_histogram();
             registry.register_with_unit(name, help, Unit::Seconds, histogram.clone());
             histogram
         };
@@ -116,7 +116,7 @@ impl Default for Metrics {
             "no_leader",
             "How long this node knew no leader of a partition, which is how long an election takes",
         );
-        let requests = Family::new_with_constructor(histogram as fn() -> Histogram);
+        let requests = Family::new_with_constructor(latency_histogram as fn() -> Histogram);
         registry.register_with_unit(
             "request",
             "How long a request took, from its batch to its reply",
@@ -185,7 +185,7 @@ impl Default for Metrics {
             other_history,
             gauges,
         };
-        metrics.examined(None, 0);
+        metrics.record_health_check(None, 0);
         metrics
     }
 }
@@ -197,7 +197,7 @@ impl Metrics {
     }
 
     /// Records the result of the node's health check.
-    pub(crate) fn examined(&self, found: Option<HealthFault>, clock_error_ms: i64) {
+    pub(crate) fn record_health_check(&self, found: Option<HealthFault>, clock_error_ms: i64) {
         for fault in HealthFault::ALL {
             let label = HealthFaultLabel {
                 ailment: fault.name(),
@@ -223,24 +223,24 @@ impl Metrics {
     }
 
     /// A request got its reply.
-    pub(crate) fn answered(&self, kind: Kind, took: Duration) {
+    pub(crate) fn observe_request(&self, kind: RequestKind, took: Duration) {
         let kind = match kind {
-            Kind::Write => "write",
-            Kind::Read => "read",
-            Kind::LinearizableRead => "linearizable_read",
-            Kind::Other => "other",
+            RequestKind::Write => "write",
+            RequestKind::Read => "read",
+            RequestKind::LinearizableRead => "linearizable_read",
+            RequestKind::Other => "other",
         };
         let requests = self.requests.get_or_create(&KindLabel { kind });
         requests.observe(took.as_secs_f64());
     }
 
     /// A session read had to wait.
-    pub(crate) fn read_waited(&self, waited: Duration) {
+    pub(crate) fn observe_read_wait(&self, waited: Duration) {
         self.read_wait.observe(waited.as_secs_f64());
     }
 
     /// A partition has a leader again.
-    pub(crate) fn leader_found(&self, after: Duration) {
+    pub(crate) fn observe_leaderless_time(&self, after: Duration) {
         self.no_leader.observe(after.as_secs_f64());
     }
 
@@ -298,7 +298,7 @@ pub fn router_text(bounds: &BoundCounters, credentials: Option<&Credentials>) ->
 }
 
 /// Creates a histogram with buckets from 16 µs to 17 s, each twice as large as the one before.
-fn histogram() -> Histogram {
+fn latency_histogram() -> Histogram {
     Histogram::new(exponential_buckets(16e-6, 2.0, 21))
 }
 
@@ -312,7 +312,7 @@ mod tests {
     #[test]
     fn the_reference_has_every_metric() {
         let metrics = Metrics::default();
-        metrics.answered(Kind::Write, Duration::ZERO);
+        metrics.observe_request(RequestKind::Write, Duration::ZERO);
         let text = metrics.text(&[PartitionStatus::example(Partition(0), Epoch(1))]);
         let served = text
             .lines()
@@ -338,7 +338,7 @@ mod tests {
     fn a_node_is_sick_only_until_it_is_found_well() {
         let metrics = Metrics::default();
         for (found, sick) in [(Some(HealthFault::ALL[0]), 1), (None, 0)] {
-            metrics.examined(found, 0);
+            metrics.record_health_check(found, 0);
             let text = metrics.text(&[]);
             let is_sick = |line: &&str| line.starts_with("katakv_sick") && line.ends_with(" 1");
             assert_eq!(text.lines().filter(is_sick).count(), sick, "{text}");
@@ -348,7 +348,7 @@ mod tests {
     #[test]
     fn the_dashboard_asks_for_metrics_that_exist() {
         let metrics = Metrics::default();
-        metrics.answered(Kind::Write, Duration::ZERO);
+        metrics.observe_request(RequestKind::Write, Duration::ZERO);
         let text = metrics.text(&[PartitionStatus::example(Partition(0), Epoch(1))]);
         let dashboard = include_str!("../../deploy/grafana.json");
         let is_name = |letter: char| letter.is_ascii_lowercase() || letter == '_';
@@ -367,7 +367,7 @@ mod tests {
     fn the_text_has_histograms_and_gauges() {
         let metrics = Metrics::default();
         metrics.synced(Duration::from_millis(1));
-        metrics.answered(Kind::Write, Duration::from_millis(2));
+        metrics.observe_request(RequestKind::Write, Duration::from_millis(2));
         metrics.bounds.reached(Bound::Connections);
         let mut status = PartitionStatus::example(Partition(3), Epoch(2));
         (status.serving, status.checks_rollback) = (true, true);

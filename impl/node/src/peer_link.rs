@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// How many health questions may be unanswered. At five questions a second, these take 1.6 s.
-pub(crate) const UNANSWERED_MAX: u32 = 8;
+pub(crate) const UNANSWERED_QUESTIONS_MAX: u32 = 8;
 
 /// How many arrival times of the peer's questions are kept. They span more time than any two heartbeats.
 const QUESTIONS_KEPT: usize = 3;
@@ -23,13 +23,13 @@ pub(crate) struct Link {
 
 impl Link {
     /// This node asks the peer how it is. Returns how many questions are without an answer now.
-    pub(crate) fn ask(&mut self) -> u32 {
+    pub(crate) fn note_question_sent(&mut self) -> u32 {
         self.unanswered = self.unanswered.saturating_add(1);
         self.unanswered
     }
 
     /// The peer has sent something on this node's connection, or that connection is new.
-    pub(crate) fn hear(&mut self) {
+    pub(crate) fn note_sign_of_life(&mut self) {
         self.unanswered = 0;
     }
 
@@ -45,7 +45,7 @@ impl Link {
     }
 
     /// A question of the peer has arrived.
-    pub(crate) fn note_question(&mut self) {
+    pub(crate) fn note_question_received(&mut self) {
         self.questions_at.rotate_left(1);
         self.questions_at[QUESTIONS_KEPT - 1] = Some(Instant::now());
     }
@@ -79,7 +79,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_heartbeat_may_be_late_while_a_backlog_moves_and_holds_back_the_questions_too() {
         let (mut link, since) = (Link::default(), Instant::now());
-        (0..QUESTIONS_KEPT).for_each(|_| link.note_question());
+        (0..QUESTIONS_KEPT).for_each(|_| link.note_question_received());
         assert!(!link.may_hold_heartbeat(since, WITHIN));
         for _ in 0..QUESTIONS_KEPT {
             link.note_backlog();
@@ -89,7 +89,7 @@ mod tests {
                 !link.may_hold_heartbeat(since, WITHIN),
                 "the peer has fallen silent"
             );
-            link.note_question();
+            link.note_question_received();
         }
         link.note_backlog();
         assert!(link.is_busy(WITHIN) && !link.may_hold_heartbeat(since, WITHIN));
@@ -98,8 +98,8 @@ mod tests {
     #[test]
     fn any_byte_of_the_peer_answers_all_questions() {
         let mut link = Link::default();
-        assert_eq!([link.ask(), link.ask()], [1, 2]);
-        link.hear();
-        assert_eq!(link.ask(), 1);
+        assert_eq!([link.note_question_sent(), link.note_question_sent()], [1, 2]);
+        link.note_sign_of_life();
+        assert_eq!(link.note_question_sent(), 1);
     }
 }

@@ -16,7 +16,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 
 /// The minimum pause between two polls of the nodes.
-const PAUSE: Duration = Duration::from_millis(500);
+const POLL_PAUSE_MIN: Duration = Duration::from_millis(500);
 /// How long the nodes' reports stay valid. The leader balancer reads them once a second.
 const VALID_FOR: Duration = Duration::from_secs(2);
 
@@ -32,10 +32,10 @@ impl PeerReports {
     /// Returns the bad links of `node`, keyed by the peer at the other end, or `None` if there are no recent
     /// reports. Each call triggers a new poll. A link is bad if either end says so, because a firewall may
     /// block only one direction.
-    pub(crate) fn links_of(&self, node: NodeId) -> Option<BTreeMap<NodeId, TransferBlocker>> {
+    pub(crate) fn bad_links(&self, node: NodeId) -> Option<BTreeMap<NodeId, TransferBlocker>> {
         self.poll();
         let mut links = BTreeMap::new();
-        for report in self.recent()?.iter() {
+        for report in self.recent_reports()?.iter() {
             for &(peer, blocker) in &report.peers {
                 if [report.node, peer].contains(&node) && !matches!(blocker, TransferBlocker::Sick(_)) {
                     let other_end = if peer == node { report.node } else { peer };
@@ -48,9 +48,9 @@ impl PeerReports {
     }
 
     /// What `node` has reported of its files. The caller has to keep polling.
-    pub(crate) fn files_of(&self, node: NodeId) -> Files {
+    pub(crate) fn reported_files(&self, node: NodeId) -> Files {
         let shows_damage = |report: &HealthReport| report.node == node && report.is_damaged();
-        match self.recent() {
+        match self.recent_reports() {
             _ if self.suspects.lock().contains(&node) => Files::Suspect,
             Some(reports) if !reports.iter().any(shows_damage) => Files::Intact,
             _ => Files::Faulty,
@@ -69,7 +69,7 @@ impl PeerReports {
         self.wanted.notify_one();
     }
 
-    fn recent(&self) -> Option<Arc<[HealthReport]>> {
+    fn recent_reports(&self) -> Option<Arc<[HealthReport]>> {
         let (at, reports) = self.latest.lock().clone()?;
         (at.elapsed() < VALID_FOR).then_some(reports)
     }
@@ -93,7 +93,7 @@ impl PeerReports {
                 }
             }
             self.set(reports);
-            sleep(PAUSE).await;
+            sleep(POLL_PAUSE_MIN).await;
         }
     }
 }

@@ -160,7 +160,7 @@ mod tests {
         );
         let cluster = Cluster::new(config.nodes.clone(), ClientOptions::default());
         let (peers, lock) = (Peers::default(), DirLock::of(dir.path()));
-        let hung_write = lock.hang().await;
+        let hung_write = lock.begin_hung_write().await;
         let mut layout = cluster.layout();
         let following = peers.clone().follow(
             config,

@@ -14,17 +14,17 @@ const PAUSE_MAX: Duration = Duration::from_secs(5);
 
 /// The limits of a node's partitions. The workers and the sender of snapshots share them.
 #[derive(Debug, Default)]
-pub(crate) struct Rates(Mutex<BTreeMap<Partition, Rate>>);
+pub(crate) struct MoveRateLimits(Mutex<BTreeMap<Partition, MoveRateLimit>>);
 
 #[derive(Debug)]
-struct Rate {
+struct MoveRateLimit {
     joining: NodeId,
     bytes_per_second: NonZeroU64,
     /// When more may be sent.
     next: Instant,
 }
 
-impl Rates {
+impl MoveRateLimits {
     pub(crate) fn set(&self, partition: Partition, joining: NodeId, bytes_per_second: Option<NonZeroU64>) {
         let mut rates = self.0.lock();
         let next = rates
@@ -33,7 +33,7 @@ impl Rates {
         let rate = |bytes_per_second| {
             (
                 partition,
-                Rate {
+                MoveRateLimit {
                     joining,
                     bytes_per_second,
                     next,
@@ -44,18 +44,18 @@ impl Rates {
     }
 
     /// Ends the limits of the partitions for which `has_ended` holds.
-    pub(crate) fn end(&self, has_ended: impl Fn(Partition) -> bool) {
+    pub(crate) fn remove_ended(&self, has_ended: impl Fn(Partition) -> bool) {
         self.0.lock().retain(|partition, _| !has_ended(*partition));
     }
 
     /// Until when nothing more of `partition` may be sent to `to`. `None` if it may be now.
-    pub(crate) fn waits_until(&self, partition: Partition, to: NodeId) -> Option<Instant> {
+    pub(crate) fn paused_until(&self, partition: Partition, to: NodeId) -> Option<Instant> {
         let rates = self.0.lock();
         let rate = rates.get(&partition).filter(|rate| rate.joining == to)?;
         (rate.next > Instant::now()).then_some(rate.next)
     }
 
-    pub(crate) fn sent(&self, partition: Partition, to: NodeId, bytes: usize) {
+    pub(crate) fn note_sent(&self, partition: Partition, to: NodeId, bytes: usize) {
         if let Some(rate) = self
             .0
             .lock()
@@ -76,19 +76,19 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn only_what_goes_to_the_joining_replica_waits() {
-        let (rates, partition, start) = (Rates::default(), Partition(3), Instant::now());
+        let (rates, partition, start) = (MoveRateLimits::default(), Partition(3), Instant::now());
         rates.set(partition, NodeId(4), NonZeroU64::new(1000));
-        rates.sent(partition, NodeId(1), 700);
-        rates.sent(partition, NodeId(4), 500);
+        rates.note_sent(partition, NodeId(1), 700);
+        rates.note_sent(partition, NodeId(4), 500);
         // The operator asks again and again.
         rates.set(partition, NodeId(4), NonZeroU64::new(1000));
         assert_eq!(
-            rates.waits_until(partition, NodeId(4)),
+            rates.paused_until(partition, NodeId(4)),
             Some(start + Duration::from_millis(500))
         );
-        assert_eq!(rates.waits_until(partition, NodeId(1)), None);
-        assert_eq!(rates.waits_until(Partition(2), NodeId(4)), None);
-        rates.end(|ended| ended == partition);
-        assert_eq!(rates.waits_until(partition, NodeId(4)), None);
+        assert_eq!(rates.paused_until(partition, NodeId(1)), None);
+        assert_eq!(rates.paused_until(Partition(2), NodeId(4)), None);
+        rates.remove_ended(|ended| ended == partition);
+        assert_eq!(rates.paused_until(partition, NodeId(4)), None);
     }
 }

@@ -10,7 +10,7 @@ use std::fs;
 use std::sync::Arc;
 
 /// Reserved for the file's header and the last event.
-const LAST_BYTES: u64 = 64;
+const HEADER_AND_END_BYTES: u64 = 64;
 
 impl Recorder {
     /// Starts an event log whose first events are the node's replicas after recovery.
@@ -22,7 +22,7 @@ impl Recorder {
         node: &DriverConfig,
         driver: &Driver,
     ) -> Result<Recorder, ServeError> {
-        let mut used = LAST_BYTES;
+        let mut used = HEADER_AND_END_BYTES;
         if config.dir.exists() {
             for file in files(&config.dir, node.id)? {
                 used += fs::metadata(&file).map_err(EventLogError::io(&file))?.len();

@@ -1,6 +1,6 @@
 //! The version that this node uses. [`UpgradeState`] decides; this makes it durable, and asks the other nodes.
 //!
-//! A directory may have an earlier version than this program speaks. `Upgrade::agree` migrates it.
+//! A directory may have an earlier version than this program speaks. `Upgrade::negotiate` migrates it.
 
 use super::dir_lock::DirWriter;
 use super::driver::version_file;
@@ -57,14 +57,14 @@ impl Upgrade {
     /// If the directory has an earlier version than this program speaks, the version is raised here, and not at the start.
     /// So a node that finds only older programs can still go back. Raising needs no promises, because the peer speaks the
     /// version, and adopts it from this node's greeting as it would after `katakv upgrade finish`.
-    pub(crate) async fn agree(self: &Arc<Self>, peer: Greeting) -> Result<WireVersion, ConnectionError> {
+    pub(crate) async fn negotiate(self: &Arc<Self>, peer: Greeting) -> Result<WireVersion, ConnectionError> {
         let version = self.greeting().agree(peer)?;
         self.change(|state| state.adopt(SPOKEN.oldest)).await?;
         Ok(version)
     }
 
     /// Resolves when the node uses a later version. Then a connection to a peer in `version` has to end.
-    pub async fn outgrows(&self, version: WireVersion) {
+    pub async fn wait_for_later_version(&self, version: WireVersion) {
         self.state.until(|state| state.active > version).await;
     }
 
@@ -150,7 +150,7 @@ mod tests {
         assert!(dir.path().join("wal/wal-00000000.seg").exists());
 
         let ends = async |version| {
-            tokio::time::timeout(ASK_PAUSE_MAX, upgrade.outgrows(version))
+            tokio::time::timeout(ASK_PAUSE_MAX, upgrade.wait_for_later_version(version))
                 .await
                 .is_ok()
         };
@@ -189,7 +189,7 @@ mod tests {
         let lock = DirLock::of(dir.path());
         let upgrade = Upgrade::new(lock.writer(), Identity([0; 16]), promised);
         tokio::spawn(Arc::clone(&upgrade).run(Cluster::new(addresses, Default::default())));
-        let finished = tokio::time::timeout(Duration::from_secs(60), upgrade.outgrows(FIRST));
+        let finished = tokio::time::timeout(Duration::from_secs(60), upgrade.wait_for_later_version(FIRST));
         finished.await.unwrap();
         assert_eq!(
             version_file::read(dir.path()).unwrap(),
@@ -205,7 +205,7 @@ mod tests {
         let stored = || version_file::read(dir.path()).unwrap();
         assert_eq!(upgrade.greeting(), Greeting::OWN);
         assert!(
-            upgrade.agree(Greeting::OWN).await.is_err(),
+            upgrade.negotiate(Greeting::OWN).await.is_err(),
             "there is no log to fence"
         );
 
@@ -214,9 +214,9 @@ mod tests {
             release: Release([0, 8, 0]),
             ..Greeting::OWN
         };
-        assert!(upgrade.agree(older).await.is_err());
+        assert!(upgrade.negotiate(older).await.is_err());
         assert_eq!(stored(), first);
-        assert_eq!(upgrade.agree(Greeting::OWN).await.unwrap(), SPOKEN.newest);
+        assert_eq!(upgrade.negotiate(Greeting::OWN).await.unwrap(), SPOKEN.newest);
         assert_eq!(stored(), UpgradeState::at(SPOKEN.oldest));
     }
 }

@@ -78,7 +78,7 @@ impl BootstrapState {
         });
     }
 
-    fn ask<T>(&self, question: impl FnOnce(&Bootstrap) -> T) -> Option<T> {
+    fn with_bootstrap<T>(&self, question: impl FnOnce(&Bootstrap) -> T) -> Option<T> {
         self.opened.get().map(|opened| question(&opened.bootstrap.now()))
     }
 
@@ -92,37 +92,38 @@ impl BootstrapState {
 
     /// Whether the node accepts messages from `peer`.
     pub(crate) fn admits(&self, peer: NodeId) -> bool {
-        self.ask(|bootstrap| bootstrap.admits(peer)).unwrap_or(true)
+        self.with_bootstrap(|bootstrap| bootstrap.admits(peer))
+            .unwrap_or(true)
     }
 
     /// Whether `peer` belongs to another bootstrap.
     pub(crate) fn is_stranger(&self, peer: NodeId) -> bool {
-        self.ask(|bootstrap| bootstrap.strangers().any(|stranger| stranger == peer)) == Some(true)
+        self.with_bootstrap(|bootstrap| bootstrap.strangers().any(|stranger| stranger == peer)) == Some(true)
     }
 
     /// Whether the node has met a peer of another bootstrap.
     pub(crate) fn knows_stranger(&self) -> bool {
-        self.ask(|bootstrap| bootstrap.strangers().next().is_some()) == Some(true)
+        self.with_bootstrap(|bootstrap| bootstrap.strangers().next().is_some()) == Some(true)
     }
 
     /// Whether a directory with this `origin` is of another bootstrap.
     pub(crate) fn conflicts_with(&self, origin: &Origin) -> bool {
-        self.ask(|bootstrap| bootstrap.origin().conflicts_with(origin)) == Some(true)
+        self.with_bootstrap(|bootstrap| bootstrap.origin().conflicts_with(origin)) == Some(true)
     }
 
     /// See [`Bootstrap::is_outnumbered`].
     pub(crate) fn is_outnumbered(&self) -> bool {
-        self.ask(Bootstrap::is_outnumbered) == Some(true)
+        self.with_bootstrap(Bootstrap::is_outnumbered) == Some(true)
     }
 
     /// How this node's directory joined its cluster.
     pub(crate) fn joined(&self) -> Joined {
-        self.ask(Bootstrap::joined).unwrap_or(Joined::NotYet)
+        self.with_bootstrap(Bootstrap::joined).unwrap_or(Joined::NotYet)
     }
 
     /// See [`Origin::first_epoch`].
     pub(crate) fn first_epoch(&self) -> Epoch {
-        self.ask(|bootstrap| bootstrap.origin().first_epoch())
+        self.with_bootstrap(|bootstrap| bootstrap.origin().first_epoch())
             .unwrap_or(Epoch::ZERO)
     }
 
@@ -137,28 +138,29 @@ impl BootstrapState {
                 .is_decided()
                 .then(|| bootstrap.origin().name_in_tokens())
         };
-        let name = self.ask(name)??;
+        let name = self.with_bootstrap(name)??;
         *self.id.get_or_init(|| name.map(BootstrapId))
     }
 
     /// Whether the directory has the data of a backup, and belongs to no bootstrap yet.
     pub(crate) fn is_restored(&self) -> bool {
-        self.ask(Bootstrap::is_restored) == Some(true)
+        self.with_bootstrap(Bootstrap::is_restored) == Some(true)
     }
 
     /// Whether replicas with an empty disk get election timeouts.
     pub(crate) fn lets_new_replicas_go_on(&self) -> bool {
-        self.ask(Bootstrap::lets_new_replicas_go_on).unwrap_or(true)
+        self.with_bootstrap(Bootstrap::lets_new_replicas_go_on)
+            .unwrap_or(true)
     }
 
     /// Whether the replica of `partition` must do nothing.
     pub(crate) fn stops(&self, partition: Partition) -> bool {
         self.is_stopped.load(Ordering::Acquire)
-            && self.ask(|bootstrap| bootstrap.stops(partition)) == Some(true)
+            && self.with_bootstrap(|bootstrap| bootstrap.stops(partition)) == Some(true)
     }
 
     /// Notes the `origin` with which `peer` has introduced itself on `connection`.
-    pub(crate) async fn hear(
+    pub(crate) async fn note_origin(
         self: &Arc<Self>,
         peer: NodeId,
         connection: u64,
@@ -169,7 +171,7 @@ impl BootstrapState {
     }
 
     /// Notes an attempt to connect to `peer`. `is_listening` says whether the connection was accepted.
-    pub(crate) async fn dial(self: &Arc<Self>, peer: NodeId, is_listening: bool) {
+    pub(crate) async fn note_dial(self: &Arc<Self>, peer: NodeId, is_listening: bool) {
         if self.joined() == Joined::NotYet
             && let Err(error) = self
                 .change(move |bootstrap| bootstrap.dial(peer, is_listening))
@@ -180,13 +182,13 @@ impl BootstrapState {
     }
 
     /// A connection of `peer` has ended.
-    pub(crate) async fn disconnect(self: &Arc<Self>, peer: NodeId, connection: u64) -> io::Result<()> {
+    pub(crate) async fn note_closed(self: &Arc<Self>, peer: NodeId, connection: u64) -> io::Result<()> {
         self.change(move |bootstrap| bootstrap.disconnect(peer, connection))
             .await
     }
 
     /// A message of `peer` contradicts what is committed in `partition`.
-    pub(crate) fn contradict(&self, peer: NodeId, partition: Partition) {
+    pub(crate) fn note_contradiction(&self, peer: NodeId, partition: Partition) {
         self.update(|bootstrap| bootstrap.contradict(peer, partition));
     }
 
@@ -275,7 +277,7 @@ impl BootstrapState {
             {
                 tracing::warn!("this node {why}");
             }
-            if tick >= TICKS_UNTIL_WARNING && self.ask(is_over) != Some(false) {
+            if tick >= TICKS_UNTIL_WARNING && self.with_bootstrap(is_over) != Some(false) {
                 return;
             }
         }

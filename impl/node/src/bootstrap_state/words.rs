@@ -24,7 +24,7 @@ impl BootstrapState {
         let bootstrap = opened.bootstrap.now();
         if !bootstrap.origin().is_decided() {
             let is_stopped = bootstrap.strangers().next().is_some();
-            return (!is_stopped).then(|| waits_for_bootstrap(&bootstrap, opened.own));
+            return (!is_stopped).then(|| describe_bootstrap_wait(&bootstrap, opened.own));
         }
         let awaited = self.awaited.lock();
         let peers = list(BTreeSet::from_iter(awaited.values().flatten().copied()))?;
@@ -37,7 +37,7 @@ impl BootstrapState {
 
     /// Which peers have another history, if any.
     pub(super) fn refuses(&self) -> Option<String> {
-        let strangers = self.ask(|bootstrap| list(bootstrap.strangers()))??;
+        let strangers = self.with_bootstrap(|bootstrap| list(bootstrap.strangers()))??;
         Some(format!(
             "refuses {strangers}, which has another history. Keep a copy of that directory: it may have the only copy of \
              earlier writes, and `katakv recover` reads it. Then rebuild {strangers}"
@@ -70,7 +70,7 @@ impl BootstrapState {
 }
 
 /// Why the node `own` knows no bootstrap yet.
-fn waits_for_bootstrap(bootstrap: &Bootstrap, own: NodeId) -> String {
+fn describe_bootstrap_wait(bootstrap: &Bootstrap, own: NodeId) -> String {
     if bootstrap.origin().in_version_14() == Some(Origin::Joining) {
         return "has no data, and waits to be reached by a node that has. Start the other nodes".to_owned();
     }

@@ -1,6 +1,6 @@
 use super::*;
 use crate::peer_connection::EncodedPart;
-use crate::peer_connection::have_room;
+use crate::peer_connection::any_has_room;
 use katakv_core::Partition;
 use katakv_wire::wire::SnapshotFrame;
 use katakv_wire::wire::greeting::SPOKEN;
@@ -17,7 +17,7 @@ async fn a_peer_behind_a_slow_link_stays_connected() {
     const READ_BYTES: usize = 64 << 10;
     const PARTS: usize = 32;
     let connection = PeerConnection::new(NodeId(1));
-    connection.established();
+    connection.note_established();
     for number in 0..PARTS as u64 {
         let row = vec![0; READ_BYTES].into();
         connection.send_snapshot_part(&EncodedPart::new(SnapshotFrame {
@@ -57,17 +57,17 @@ async fn a_follower_with_a_nearly_full_disk_takes_no_write_that_needs_room() {
         )
         .await
         .unwrap();
-        have_room(followers.iter())
+        any_has_room(followers.iter())
     };
     assert!(hears(0, &[]).await, "both are away");
     assert!(!hears(0, &[1]).await, "the other one is away");
-    followers[1].established();
+    followers[1].note_established();
     assert!(hears(0, &[]).await);
     assert!(!hears(1, &[1]).await);
     assert!(hears(1, &[1, 0]).await);
     assert!(!hears(1, &[1]).await);
-    followers[1].disconnected();
-    followers[1].established();
+    followers[1].note_disconnected();
+    followers[1].note_established();
     assert!(hears(1, &[]).await, "it has restarted, and may have space");
 }
 

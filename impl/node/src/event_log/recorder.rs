@@ -79,7 +79,7 @@ impl Recorder {
             return;
         }
         for frame in frames {
-            let message = self.sum_of(frame);
+            let message = self.frame_checksum(frame);
             self.put(&Event::Sent {
                 partition: frame.partition,
                 to,
@@ -90,7 +90,7 @@ impl Recorder {
 
     /// The checksum of a message. Followers share entries in memory, so comparing is cheaper than encoding
     /// again.
-    fn sum_of(&mut self, frame: &PeerFrame) -> Checksum {
+    fn frame_checksum(&mut self, frame: &PeerFrame) -> Checksum {
         let has_entries = matches!(&frame.message, Message::Append { entries, .. } if !entries.is_empty());
         let known = || self.recent_sums.iter().find(|(other, _)| other == frame);
         if let Some((_, sum)) = has_entries.then(known).flatten() {

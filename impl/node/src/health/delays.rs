@@ -7,12 +7,12 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// The delay, in microseconds, at which the node warns of a slow quorum.
-const SLOW_US: u64 = 100_000;
-pub(super) const SLOW_REPORTED_EVERY: Duration = Duration::from_secs(60);
+const SLOW_QUORUM_US: u64 = 100_000;
+pub(super) const SLOW_WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 impl Health {
     /// How long the timer of `replica` has to run at least, with the disks and links that its members have now.
-    pub(crate) fn time_needed<L, S>(&self, replica: &Node<L, S>, timer: Timer) -> Duration {
+    pub(crate) fn timer_duration_min<L, S>(&self, replica: &Node<L, S>, timer: Timer) -> Duration {
         let sync = self
             .stopwatches
             .get()
@@ -62,12 +62,12 @@ impl Health {
 
     fn warn_if_slow(&self, Delays { sync, round_trip }: Delays) {
         let cause = match (sync, round_trip) {
-            (SLOW_US.., _) => "disks",
-            (_, SLOW_US..) => "links",
+            (SLOW_QUORUM_US.., _) => "disks",
+            (_, SLOW_QUORUM_US..) => "links",
             _ => return,
         };
         let mut warned = self.warned.lock();
-        if warned.is_none_or(|warned| warned.elapsed() >= SLOW_REPORTED_EVERY) {
+        if warned.is_none_or(|warned| warned.elapsed() >= SLOW_WARNING_INTERVAL) {
             *warned = Some(Instant::now());
             let [sync, round_trip] = [sync, round_trip].map(Duration::from_micros);
             tracing::warn!(

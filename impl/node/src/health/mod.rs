@@ -83,7 +83,7 @@ impl Health {
     }
 
     /// Registers the stopwatches of the log and the store, once the node has opened its data.
-    pub(crate) fn watch(&self, log: Arc<Stopwatch>, store: Arc<Stopwatch>) {
+    pub(crate) fn register_stopwatches(&self, log: Arc<Stopwatch>, store: Arc<Stopwatch>) {
         self.stopwatches.get_or_init(|| [log, store]);
     }
 
@@ -103,7 +103,7 @@ impl Health {
             HealthFault::LogHangs if symptom == Some(fault) => {
                 Sickness::LogHangs(Duration::from_micros(self.vitals().log.waiting_us))
             }
-            HealthFault::StoreHangs if self.reads_crawl() => Sickness::ReadsCrawl,
+            HealthFault::StoreHangs if self.has_slow_reads() => Sickness::ReadsCrawl,
             _ => Sickness::Slow,
         });
         Condition {
@@ -113,7 +113,7 @@ impl Health {
         }
     }
 
-    fn reads_crawl(&self) -> bool {
+    fn has_slow_reads(&self) -> bool {
         self.slow_reads.get().is_some_and(|reads| reads.crawl())
     }
 
@@ -132,12 +132,12 @@ impl Health {
     /// a pause, replicas wrongly look up to date until they hear from their leaders.
     pub fn was_just_paused(&self) -> bool {
         let resumed_at = *self.resumed_at.lock();
-        self.is_examination_overdue() || resumed_at.is_some_and(|at| at.elapsed() < bounds::CURRENT_FOR)
+        self.is_health_check_overdue() || resumed_at.is_some_and(|at| at.elapsed() < bounds::REPLICA_LAG_MAX)
     }
 
-    fn is_examination_overdue(&self) -> bool {
+    fn is_health_check_overdue(&self) -> bool {
         let examined_at = *self.examined_at.lock();
-        examined_at.is_some_and(|at| at.elapsed() >= bounds::CURRENT_FOR)
+        examined_at.is_some_and(|at| at.elapsed() >= bounds::REPLICA_LAG_MAX)
     }
 
     pub fn of(&self, peer: NodeId) -> PeerHealth {
@@ -207,7 +207,7 @@ impl Health {
     /// Whether nothing arrives any more on the connection that carries the messages of `peer`.
     pub(crate) fn is_inbound_quiet(&self, peer: NodeId) -> bool {
         let connection = self.peers.get(peer);
-        connection.is_some_and(|connection| connection.link.lock().is_quiet(bounds::HEALTH_KNOWN_FOR))
+        connection.is_some_and(|connection| connection.link.lock().is_quiet(bounds::HEALTH_ANSWER_VALID_FOR))
     }
 
     fn vitals(&self) -> Vitals {
@@ -237,7 +237,7 @@ impl Health {
 
     /// Examines the node and asks its peers, for ever.
     pub async fn run(self: Arc<Self>, metrics: Arc<Metrics>) {
-        let period = bounds::EXAMINED_EVERY;
+        let period = bounds::HEALTH_CHECK_INTERVAL;
         // Align with the heartbeats of idle partitions, so that an idle node wakes up once for both.
         let since = platform::unix_time().as_nanos() % period.as_nanos();
         let mut ticks = interval_at(
@@ -251,8 +251,8 @@ impl Health {
             self.peers
                 .all()
                 .into_iter()
-                .for_each(|peer| peer.ask(self.question()));
-            self.examine(metrics.progress.take_longest());
+                .for_each(|peer| peer.ask_health(self.question()));
+            self.update_diagnosis(metrics.progress.take_longest());
             let error_ms = self.clock.error_ms();
             let has_wrong_clock = error_ms.unsigned_abs() > CLOCK_ERROR_MAX_MS;
             match (
@@ -269,13 +269,13 @@ impl Health {
                 (true, false) => tracing::info!("this machine's clock is right again"),
                 _ => {}
             }
-            metrics.examined(self.fault(), error_ms);
+            metrics.record_health_check(self.fault(), error_ms);
         }
     }
 
     /// Updates the node's diagnosis. `busy_for` is the workers' longest iteration since the last call.
-    pub(crate) fn examine(&self, busy_for: Duration) {
-        if self.is_examination_overdue() {
+    pub(crate) fn update_diagnosis(&self, busy_for: Duration) {
+        if self.is_health_check_overdue() {
             *self.resumed_at.lock() = Some(Instant::now());
         }
         *self.examined_at.lock() = Some(Instant::now());
@@ -290,7 +290,7 @@ impl Health {
             *hung_at = Some(Instant::now());
         }
         let falls_behind =
-            self.reads_crawl() && (busy_for >= BACKLOG || self.falls_behind.load(Ordering::Relaxed));
+            self.has_slow_reads() && (busy_for >= BACKLOG || self.falls_behind.load(Ordering::Relaxed));
         self.falls_behind.store(falls_behind, Ordering::Relaxed);
         let crawls_alone = falls_behind && hung_at.is_none_or(|at| at.elapsed() >= PEER_STORE_HUNG_FOR);
         let symptom = symptom.or(crawls_alone.then_some(HealthFault::StoreHangs));

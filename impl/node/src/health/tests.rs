@@ -1,4 +1,4 @@
-use super::delays::SLOW_REPORTED_EVERY;
+use super::delays::SLOW_WARNING_INTERVAL;
 use super::*;
 use crate::peer_connection::PeerConnection;
 use katakv_core::{Config, Limits, MemLog, MemStore, Timer, recover};
@@ -9,9 +9,9 @@ const PEERS: [NodeId; 2] = [NodeId(1), NodeId(2)];
 /// Its peers are connected, and have said nothing.
 fn health() -> Health {
     let peers = PEERS.map(|peer| Arc::new(PeerConnection::new(peer)));
-    peers.iter().for_each(|peer| peer.established());
+    peers.iter().for_each(|peer| peer.note_established());
     let health = Health::new(Peers::from_iter(peers), Arc::default());
-    health.watch(Arc::default(), Arc::default());
+    health.register_stopwatches(Arc::default(), Arc::default());
     health
 }
 
@@ -20,7 +20,7 @@ impl Health {
     pub(crate) async fn hang(&self, part: usize, time: Duration) {
         self.stopwatches.get().unwrap()[part].hang();
         advance(time).await;
-        (0..2).for_each(|_| self.examine(Duration::ZERO));
+        (0..2).for_each(|_| self.update_diagnosis(Duration::ZERO));
     }
 
     /// The write of the log ends.
@@ -35,8 +35,8 @@ impl Health {
             advance(Duration::from_secs(1)).await;
             self.slow_reads.get_or_init(Arc::default).note(began);
         }
-        self.examine(Duration::from_millis(busy_ms));
-        self.examine(Duration::ZERO);
+        self.update_diagnosis(Duration::from_millis(busy_ms));
+        self.update_diagnosis(Duration::ZERO);
     }
 
     fn hears(&self, peer: NodeId, of: &Health) {
@@ -70,7 +70,7 @@ async fn a_pause_is_known_at_once_and_for_a_second() {
     for (ms, was_paused) in [(5000, false), (999, false), (1000, true), (999, true), (1, false)] {
         advance(Duration::from_millis(ms)).await;
         assert_eq!(health.was_just_paused(), was_paused, "after {ms} ms");
-        health.examine(Duration::ZERO);
+        health.update_diagnosis(Duration::ZERO);
     }
 }
 
@@ -93,7 +93,7 @@ async fn crawling_reads_make_a_node_sick_if_it_falls_behind_and_no_peer_has_just
     first.read_slowly(1000).await;
     assert!(first.fault() == Some(HealthFault::StoreHangs) && crawls(&first));
     second.hears(PEERS[0], &first);
-    second.examine(Duration::ZERO);
+    second.update_diagnosis(Duration::ZERO);
     second.read_slowly(1000).await;
     assert!(second.fault().is_none() && !crawls(&second));
     advance(PEER_STORE_HUNG_FOR).await;
@@ -113,7 +113,7 @@ async fn work_is_left_only_to_a_peer_that_has_lately_said_that_it_is_fit() {
     assert_eq!(found(), (true, true));
     fit.hears(PEERS[1], &fit);
     assert!(!fit.leaves_work_to(PEERS));
-    advance(bounds::HEALTH_KNOWN_FOR).await;
+    advance(bounds::HEALTH_ANSWER_VALID_FOR).await;
     assert_eq!(found(), (false, true));
 }
 
@@ -141,12 +141,12 @@ async fn timeouts_wait_for_the_one_peer_that_answers_and_a_slow_one_is_reported_
                 .link
                 .lock()
                 .note_answer(0, round_trip_ms);
-            own.time_needed(&replica, timer).as_millis() as u64
+            own.timer_duration_min(&replica, timer).as_millis() as u64
         };
         assert_eq!(needed(Timer::Heartbeat), heartbeat_ms);
         assert_eq!(needed(Timer::Election), 4 * sync_ms + 2 * round_trip_ms);
         assert_eq!(own.warned.lock().is_some(), is_slow);
-        advance(SLOW_REPORTED_EVERY).await;
+        advance(SLOW_WARNING_INTERVAL).await;
         needed(Timer::Heartbeat);
         assert_eq!(*own.warned.lock(), Some(Instant::now()));
     }

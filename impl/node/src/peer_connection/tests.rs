@@ -59,7 +59,7 @@ fn messages_to_a_peer_that_does_not_keep_up_are_dropped() {
     };
     send(1);
     assert_eq!(connection.take_messages().len(), 0, "it is not connected");
-    connection.established();
+    connection.note_established();
     let fits = bounds::PEER_QUEUE_BYTES_MAX / VALUE_BYTES;
     send(2 * fits);
     assert_eq!(
@@ -80,7 +80,7 @@ fn the_starts_are_named_when_they_change() {
     let named = |to| vec![6, 0, 0, 0, 15, 1, 1, 1, 1, to];
     let connection = PeerConnection::new(NodeId(1));
     connection.send(starts(6), std::iter::empty());
-    connection.established();
+    connection.note_established();
     for to in [7, 7, 8] {
         connection.send(starts(to), std::iter::empty());
     }
@@ -90,10 +90,10 @@ fn the_starts_are_named_when_they_change() {
 #[test]
 fn a_peer_is_silent_after_some_questions() {
     let connection = PeerConnection::new(NodeId(1));
-    connection.established();
+    connection.note_established();
     let mut silent = pin!(connection.silent.notified());
     let is_silent = |_: &u32| {
-        connection.ask(HealthQuestion { asked_ms: 0 });
+        connection.ask_health(HealthQuestion { asked_ms: 0 });
         silent
             .as_mut()
             .poll(&mut Context::from_waker(Waker::noop()))

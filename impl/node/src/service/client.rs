@@ -3,9 +3,9 @@
 use super::connection::Shared;
 use super::forward;
 use crate::bounds;
-use crate::disk_space::need_room;
+use crate::disk_space::may_increase_usage;
 use crate::health::PeerHealth;
-use crate::peer_connection::have_room;
+use crate::peer_connection::any_has_room;
 use crate::reply_slot::ReplySlot;
 use katakv_core::{Partition, Refusal, RequestBody};
 use katakv_listener::capacity::budget::Share;
@@ -49,13 +49,13 @@ impl Service for NodeService<'_> {
         };
         let denied = request
             .role_needed()
-            .and_then(|needed| deny(shared, token, needed));
+            .and_then(|needed| role_error(shared, token, needed));
         let leader = request.take_forward_to();
         // If the leader does not answer this node, the node's own replica answers.
         let leader = leader.filter(|leader| shared.health.of(*leader) != PeerHealth::Silent);
         let rejected = denied
             .map(ClientReply::Failed)
-            .or_else(|| reject(shared, cluster, &request))
+            .or_else(|| rejection(shared, cluster, &request))
             .or_else(busy);
         let reply_slot = ReplySlot {
             responder: shared.responder(),
@@ -87,23 +87,23 @@ impl Service for NodeService<'_> {
 }
 
 /// The error for a request that the access token does not allow. A certificate gives no role, because it cannot be revoked.
-pub(super) fn deny(shared: &Shared, token: Option<AccessToken>, needed: Role) -> Option<Error> {
+pub(super) fn role_error(shared: &Shared, token: Option<AccessToken>, needed: Role) -> Option<Error> {
     let credentials = shared.credentials.as_ref()?;
     let role = token.and_then(|token| credentials.role(&token));
     (role < Some(needed)).then_some(Error::PermissionDenied { needed })
 }
 
 /// The error for a request that is for another cluster.
-pub(super) fn wrong_cluster(shared: &Shared, cluster: Option<ClusterId>) -> Option<Error> {
+pub(super) fn wrong_cluster_error(shared: &Shared, cluster: Option<ClusterId>) -> Option<Error> {
     let other = shared.config.cluster;
     let own = cluster.filter(|cluster| *cluster != other)?;
     Some(WrongCluster { own, other }.into())
 }
 
 /// The reply that rejects a request, if any. Permanent errors come before those that depend on load.
-fn reject(shared: &Shared, cluster: Option<ClusterId>, request: &ClientRequest) -> Option<ClientReply> {
+fn rejection(shared: &Shared, cluster: Option<ClusterId>, request: &ClientRequest) -> Option<ClientReply> {
     let id = shared.config.id;
-    if let Some(error) = wrong_cluster(shared, cluster) {
+    if let Some(error) = wrong_cluster_error(shared, cluster) {
         return Some(ClientReply::Failed(error));
     }
     if let Err(error) = request.check() {
@@ -147,5 +147,5 @@ pub fn followers_have_room(shared: &Shared, partition: Partition, body: &Request
         .now()
         .replicas(partition)
         .map(|replica| shared.peer_connections.get(replica));
-    !need_room(body.ops(), body.transaction()) || have_room(followers.iter().flatten())
+    !may_increase_usage(body.ops(), body.transaction()) || any_has_room(followers.iter().flatten())
 }

@@ -117,7 +117,7 @@ pub async fn serve(
             if from == shared.config.id {
                 return Err(ConnectionError::NotAPeer(from));
             }
-            let version = shared.upgrade.agree(greeting).await?;
+            let version = shared.upgrade.negotiate(greeting).await?;
             // A peer offers nothing older than what it uses.
             let peer = Peer {
                 id: from,
@@ -137,9 +137,9 @@ pub async fn serve(
                 read = peer::read((reader, writer), peer, &connection, &shared) => read,
                 () = seldom(shared.closing.begun()) => Ok(()),
                 () = seldom(shared.cluster.known.until(|layout| layout.is_removed(from))) => Ok(()),
-                () = seldom(shared.upgrade.outgrows(version)) => Ok(()),
+                () = seldom(shared.upgrade.wait_for_later_version(version)) => Ok(()),
             };
-            shared.health.bootstrap.disconnect(from, connection.id).await?;
+            shared.health.bootstrap.note_closed(from, connection.id).await?;
             ended
         }
         Purpose::Client => {

@@ -35,7 +35,7 @@ pub(crate) use send::ActiveTransfers;
 use super::driver::OutgoingSnapshot;
 use super::inbox::Inbox;
 use super::peers::Peers;
-use super::rates::Rates;
+use super::rates::MoveRateLimits;
 use super::reply_slot::ReplySlot;
 use katakv_core::Partition;
 use katakv_storage::store::Staging;
@@ -50,7 +50,7 @@ const PAGES_IN_FLIGHT_MAX: usize = 4;
 /// How many snapshots are sent to one node at a time.
 const TRANSFERS_MAX: usize = 2;
 /// How many tasks take in snapshots. While one of them waits for the disk, the others go on.
-const RECEIVERS: usize = 4;
+const RECEIVER_TASKS: usize = 4;
 /// How often the tasks look for transfers that have stalled.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -64,7 +64,7 @@ pub struct SnapshotChannels {
 // Errors of sending are ignored: once the tasks have ended, the node is about to end too.
 impl SnapshotChannels {
     /// A part of a snapshot has arrived, or the acknowledgement of one.
-    pub(crate) fn incoming(&self, incoming: IncomingPart) {
+    pub(crate) fn push_part(&self, incoming: IncomingPart) {
         let IncomingPart { from, frame, .. } = &incoming;
         let (from, transfer) = (*from, frame.transfer);
         let stored = match &frame.part {
@@ -109,7 +109,7 @@ pub struct SnapshotQueues {
 
 pub fn channels() -> (SnapshotChannels, SnapshotQueues) {
     let (to_send, send) = unbounded_channel();
-    let (to_receive, receive) = (0..RECEIVERS).map(|_| unbounded_channel()).unzip();
+    let (to_receive, receive) = (0..RECEIVER_TASKS).map(|_| unbounded_channel()).unzip();
     let channels = SnapshotChannels {
         send: to_send,
         receive: to_receive,
@@ -122,7 +122,7 @@ impl SnapshotQueues {
         self,
         tasks: &mut JoinSet<()>,
         peer_connections: &Peers,
-        (active_transfers, rates): (Arc<ActiveTransfers>, Arc<Rates>),
+        (active_transfers, rates): (Arc<ActiveTransfers>, Arc<MoveRateLimits>),
         staging: Staging,
         inbox: &Inbox,
     ) {

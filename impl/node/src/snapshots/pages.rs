@@ -41,7 +41,7 @@ impl Pages {
     }
 
     /// How many pages were taken.
-    pub(super) fn taken(&self) -> u64 {
+    pub(super) fn pages_taken(&self) -> u64 {
         self.reader.number - self.ready.len() as u64
     }
 

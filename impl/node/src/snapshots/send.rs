@@ -7,7 +7,7 @@ use super::{CHECK_INTERVAL, PAGES_IN_FLIGHT_MAX, TRANSFERS_MAX};
 use crate::driver::OutgoingSnapshot;
 use crate::peer_connection::{EncodedPart, PeerConnection};
 use crate::peers::Peers;
-use crate::rates::Rates;
+use crate::rates::MoveRateLimits;
 use crate::reply_slot::ReplySlot;
 use katakv_core::{Epoch, Index, NodeId, Partition};
 use katakv_platform as platform;
@@ -49,7 +49,7 @@ impl ActiveTransfers {
 pub(super) struct SnapshotSender {
     peer_connections: Peers,
     active_transfers: Arc<ActiveTransfers>,
-    rates: Arc<Rates>,
+    rates: Arc<MoveRateLimits>,
     client_snapshots: ClientSnapshots,
     transfers: Vec<Transfer>,
     last_transfer: u64,
@@ -82,7 +82,7 @@ impl SnapshotSender {
     pub(super) fn new(
         peer_connections: Peers,
         active_transfers: Arc<ActiveTransfers>,
-        rates: Arc<Rates>,
+        rates: Arc<MoveRateLimits>,
     ) -> SnapshotSender {
         SnapshotSender {
             peer_connections,
@@ -108,7 +108,7 @@ impl SnapshotSender {
                     from,
                     transfer,
                     stored,
-                })) => self.acknowledged(from, transfer, stored).await,
+                })) => self.handle_ack(from, transfer, stored).await,
                 Ok(Some(Event::Page(request, reply_slot))) => {
                     self.client_snapshots.read_page(request, reply_slot).await;
                 }
@@ -180,13 +180,13 @@ impl SnapshotSender {
         }
     }
 
-    async fn acknowledged(&mut self, from: NodeId, id: u64, stored: Option<u64>) {
+    async fn handle_ack(&mut self, from: NodeId, id: u64, stored: Option<u64>) {
         let is_it = |transfer: &Transfer| (transfer.to(), transfer.id) == (from, id);
         let Some(index) = self.transfers.iter().position(is_it) else {
             return;
         };
         let transfer = &mut self.transfers[index];
-        match stored.and_then(|stored| transfer.pages.taken().checked_sub(stored)) {
+        match stored.and_then(|stored| transfer.pages.pages_taken().checked_sub(stored)) {
             Some(missing) => {
                 let acknowledged = transfer.in_flight.len().saturating_sub(missing as usize);
                 transfer.in_flight.drain(..acknowledged);
@@ -206,7 +206,7 @@ impl SnapshotSender {
         let transfer = &mut self.transfers[index];
         transfer.paused_until = None;
         while !transfer.is_sent && transfer.in_flight.len() < PAGES_IN_FLIGHT_MAX {
-            transfer.paused_until = self.rates.waits_until(transfer.partition, transfer.to());
+            transfer.paused_until = self.rates.paused_until(transfer.partition, transfer.to());
             if transfer.paused_until.is_some() {
                 break;
             }
@@ -219,7 +219,7 @@ impl SnapshotSender {
         if transfer.is_sent && transfer.in_flight.is_empty() {
             transfer.is_complete = true;
             let (to, partition) = (transfer.to(), transfer.partition);
-            tracing::info!(%to, %partition, pages = transfer.pages.taken(), "a snapshot was sent");
+            tracing::info!(%to, %partition, pages = transfer.pages.pages_taken(), "a snapshot was sent");
         }
     }
 }
@@ -256,11 +256,11 @@ impl Transfer {
 
     /// Reads and sends the snapshot's next page. Returns `false` if the read fails. If the peer is
     /// disconnected, the page is sent after it reconnects.
-    async fn send_page(&mut self, rates: &Rates) -> bool {
+    async fn send_page(&mut self, rates: &MoveRateLimits) -> bool {
         match self.pages.next().await {
             Ok((page, is_last)) => {
                 self.is_sent = is_last;
-                rates.sent(self.partition, self.to(), page.0.len());
+                rates.note_sent(self.partition, self.to(), page.0.len());
                 self.peer.send_snapshot_part(&page);
                 self.in_flight.push_back(page);
                 true
@@ -298,7 +298,7 @@ mod tests {
         let data_dir = tempfile::tempdir().unwrap();
         let (stores, _partitions) = store::test_support::open(data_dir.path());
         let peers = [1, 2].map(|peer| Arc::new(PeerConnection::new(NodeId(peer))));
-        peers.iter().for_each(|peer| peer.established());
+        peers.iter().for_each(|peer| peer.note_established());
         let mut sender = SnapshotSender::new(peers.iter().cloned().collect(), Arc::default(), Arc::default());
         for request in requests {
             sender.start(outgoing(&stores, *request)).await;
@@ -345,7 +345,7 @@ mod tests {
         assert!(sent().await.is_empty());
         for (cancelled, expected) in [(4, page), (3, Vec::new())] {
             channels.cancel(Partition(cancelled));
-            peer.established();
+            peer.note_established();
             assert_eq!(sent().await, expected);
         }
     }
@@ -366,18 +366,18 @@ mod tests {
         let (stores, _partitions) = store::test_support::open(data_dir.path());
         let to = NodeId(1);
         let peer = Arc::new(PeerConnection::new(to));
-        peer.established();
+        peer.note_established();
         let mut sender = SnapshotSender::new(Peers::from_iter([peer]), Arc::default(), Arc::default());
         sender.start(outgoing(&stores, (1, 3, 5))).await;
         let id = sender.transfers[0].id;
         for _ in 0..3 {
             tokio::time::advance(platform::sizes().transfer_page_timeout).await;
-            sender.acknowledged(to, id, Some(0)).await;
+            sender.handle_ack(to, id, Some(0)).await;
             assert!(sender.transfers[0].is_active());
         }
         tokio::time::advance(2 * platform::sizes().transfer_page_timeout).await;
         assert!(!sender.transfers[0].is_active());
-        sender.acknowledged(to, id, Some(2)).await;
+        sender.handle_ack(to, id, Some(2)).await;
         assert!(sender.transfers.is_empty(), "it has sent only one page");
     }
 }

@@ -23,8 +23,8 @@ use std::mem;
 use tokio::sync::OwnedSemaphorePermit;
 
 /// How full the memtable is when writes are refused, and when entries are dropped, in quarters.
-const WRITES_REFUSED_FROM: usize = 2;
-const ENTRIES_DROPPED_FROM: usize = 3;
+const REFUSE_WRITES_AT_QUARTERS: usize = 2;
+const DROP_ENTRIES_AT_QUARTERS: usize = 3;
 
 /// Tracks the memory that one worker's writes and replies take.
 pub(super) struct Backpressure {
@@ -54,17 +54,17 @@ impl Backpressure {
     /// Whether a client's request has to wait for the store.
     pub(super) fn refuses(&self, stores: &Stores, request: &RequestBody) -> bool {
         request.write_level().is_some()
-            && self.memtable_has_reached(stores, WRITES_REFUSED_FROM, Mechanism::WriteRefused)
+            && self.memtable_has_reached(stores, REFUSE_WRITES_AT_QUARTERS, Mechanism::WriteRefused)
     }
 
     /// Whether a peer's message has to wait for the store. The network could have lost it, too.
     pub(super) fn drops(&self, stores: &Stores, message: &Message) -> bool {
         matches!(message, Message::Append { entries, .. } if !entries.is_empty())
-            && self.memtable_has_reached(stores, ENTRIES_DROPPED_FROM, Mechanism::EntriesDropped)
+            && self.memtable_has_reached(stores, DROP_ENTRIES_AT_QUARTERS, Mechanism::EntriesDropped)
     }
 
     fn memtable_has_reached(&self, stores: &Stores, quarters: usize, mechanism: Mechanism) -> bool {
-        let has_reached = has_quarters(stores, quarters);
+        let has_reached = memtable_fills_quarters(stores, quarters);
         if has_reached {
             mechanism.reached();
             self.counters.reached(Bound::Memtable);
@@ -73,7 +73,7 @@ impl Backpressure {
     }
 
     /// Notes that the write at `at` is acknowledged. If it is not applied yet, keeps its `share` until it is.
-    pub(super) fn acknowledged(
+    pub(super) fn hold_until_applied(
         &mut self,
         driver: &Driver,
         partition: Partition,
@@ -122,13 +122,13 @@ impl Backpressure {
     }
 }
 
-fn has_quarters(stores: &Stores, quarters: usize) -> bool {
+fn memtable_fills_quarters(stores: &Stores, quarters: usize) -> bool {
     stores.memtable_bytes() >= sizes().memtable_bytes_max / 4 * quarters
 }
 
 /// Whether writes have to wait for the store.
 pub(super) fn is_store_full(stores: &Stores) -> bool {
-    has_quarters(stores, WRITES_REFUSED_FROM)
+    memtable_fills_quarters(stores, REFUSE_WRITES_AT_QUARTERS)
 }
 
 /// Whether a leader still has to apply one of its own entries. After another election nobody knows whether it

@@ -17,15 +17,15 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// The pause between two partitions, so that most of them are always available.
-const PAUSE: Duration = Duration::from_secs(1);
+const REVIEW_INTERVAL: Duration = Duration::from_secs(1);
 /// For how long a node must have been fit and in reach, unless the balancer's own delay is shorter.
 const STABLE_FOR: Duration = Duration::from_secs(10);
 /// How often the wait doubles for a node that loses its leaderships again and again.
-const DOUBLINGS_MAX: u32 = 4;
+const BACKOFF_DOUBLINGS_MAX: u32 = 4;
 
 /// When a worker transfers leadership to another node.
 #[derive(Debug)]
-pub(super) struct Balance {
+pub(super) struct LeaderBalancer {
     /// How long a node leads before the balancer may transfer its leadership. `None` means never.
     after: Option<Duration>,
     next: Instant,
@@ -51,9 +51,9 @@ impl Backoff {
     }
 }
 
-impl Balance {
-    pub(super) fn new(after: Option<Duration>) -> Balance {
-        Balance {
+impl LeaderBalancer {
+    pub(super) fn new(after: Option<Duration>) -> LeaderBalancer {
+        LeaderBalancer {
             after,
             next: Instant::now(),
             given: BTreeMap::new(),
@@ -66,7 +66,7 @@ impl Balance {
         let now = Instant::now();
         let is_due = now >= self.next;
         if is_due {
-            self.next = now + PAUSE.min(self.after.unwrap_or(PAUSE));
+            self.next = now + REVIEW_INTERVAL.min(self.after.unwrap_or(REVIEW_INTERVAL));
         }
         is_due
     }
@@ -79,7 +79,7 @@ impl Worker {
         let Some(after) = self.balance.after else {
             return Ok(());
         };
-        self.back_off(after, now);
+        self.update_backoffs(after, now);
         let wanted = self.moves.layout.now().placement().leaders();
         for partition in self.driver.partitions() {
             let to = wanted[usize::from(partition.0)];
@@ -90,7 +90,7 @@ impl Worker {
                 && node.transfer_target().is_none()
                 // Let outgoing snapshots finish, since a new leader would have to start them over.
                 && self.active_transfers.oldest(partition).is_none();
-            let due = self.leaders.since(partition) + after;
+            let due = self.leaders.last_change(partition) + after;
             // Start watching the target's links `STABLE_FOR` before the transfer is due, to catch a link that
             // flaps.
             let is_watched = is_free && due <= now + STABLE_FOR;
@@ -103,11 +103,11 @@ impl Worker {
                 Reason::Balance,
                 &self.peer(partition, to),
             );
-            // A target also counts as damaged for lack of a report. `links_of` asks for one.
+            // A target also counts as damaged for lack of a report. `bad_links` asks for one.
             if blocker.is_some_and(|blocker| blocker != TransferBlocker::Damaged) {
                 continue;
             }
-            let links = [to, self.driver.id()].map(|node| self.health.peer_reports.links_of(node));
+            let links = [to, self.driver.id()].map(|node| self.health.peer_reports.bad_links(node));
             let [Some(target_links), Some(own_links)] = links else {
                 continue;
             };
@@ -127,8 +127,8 @@ impl Worker {
     }
 
     /// Notes which nodes have trouble, and which have not kept a leadership for twice the time `after`.
-    fn back_off(&mut self, after: Duration, now: Instant) {
-        let Balance { given, backoffs, .. } = &mut self.balance;
+    fn update_backoffs(&mut self, after: Duration, now: Instant) {
+        let LeaderBalancer { given, backoffs, .. } = &mut self.balance;
         for (peer, _) in self.health.blockers() {
             backoffs.entry(peer).or_default().note_trouble(now, after);
         }
@@ -144,7 +144,7 @@ impl Worker {
             }
             if is_lost {
                 backoff.doubled = Some(now);
-                backoff.doublings = DOUBLINGS_MAX.min(backoff.doublings + 1);
+                backoff.doublings = BACKOFF_DOUBLINGS_MAX.min(backoff.doublings + 1);
                 backoff.until = Some(now + after * (1 << backoff.doublings));
             } else if now >= *at + 2 * after {
                 backoff.doublings = backoff.doublings.saturating_sub(1);

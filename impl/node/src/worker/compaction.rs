@@ -31,7 +31,7 @@ use tokio::time::Instant;
 const RETAINED_DIVISOR: u64 = 16 * PARTITIONS as u64;
 
 /// Entries usually take less memory than this many times the bytes of their records.
-const MEMORY_FACTOR: u64 = 4;
+const MEMORY_PER_RECORD_BYTE: u64 = 4;
 
 /// The most that the logs keep for followers that are catching up, in checkpoint intervals. Above this, the
 /// followers get another snapshot.
@@ -109,18 +109,18 @@ impl CompactionProgress {
 
     /// Counts `records` as appended to the WAL.
     pub(super) fn appended(&self, records: &[(u8, Vec<u8>)]) {
-        let bytes = bytes(records);
+        let bytes = record_bytes(records);
         self.usage.appended_bytes.fetch_add(bytes, Ordering::Relaxed);
     }
 
     /// What all workers have appended since this worker's last checkpoint was due.
-    fn new_bytes(&self) -> u64 {
+    fn bytes_since_checkpoint(&self) -> u64 {
         self.usage.appended_bytes.load(Ordering::Relaxed) - self.last_due_at
     }
 
     /// Whether enough was appended for another checkpoint.
     fn is_due(&self) -> bool {
-        self.new_bytes() >= self.usage.interval_bytes.max(2 * self.usage.checkpoint_bytes())
+        self.bytes_since_checkpoint() >= self.usage.interval_bytes.max(2 * self.usage.checkpoint_bytes())
     }
 
     /// Whether the logs take too much memory. `log_bytes` as in [`log_bytes`].
@@ -139,12 +139,12 @@ impl CompactionProgress {
     }
 
     /// Whether a checkpoint, which rewrites the logs of halted replicas, frees as much and fits on the disk.
-    fn is_worth_halted_logs(&self, driver: &Driver, disk_space: &DiskSpace) -> bool {
+    fn is_worth_rewriting_halted_logs(&self, driver: &Driver, disk_space: &DiskSpace) -> bool {
         let nodes = driver.partitions().map(|partition| driver.node(partition));
         let halted = nodes.filter(|node| node.store().has_halted());
         let halted_bytes: u64 = halted.map(|node| node.log().bytes() as u64).sum();
         let free_bytes = disk_space.disk_usage().free.unwrap_or(u64::MAX);
-        2 * halted_bytes <= self.new_bytes().min(free_bytes)
+        2 * halted_bytes <= self.bytes_since_checkpoint().min(free_bytes)
     }
 
     /// Begins a compaction when a checkpoint is due. Once the store is synced, returns it, and how far each log may be
@@ -159,7 +159,7 @@ impl CompactionProgress {
         let is_due = self.is_due() || self.is_due_for_memory(log_bytes);
         if self.begun.is_none()
             && (self.disk_needs_room(driver, disk_space) || is_due)
-            && self.is_worth_halted_logs(driver, disk_space)
+            && self.is_worth_rewriting_halted_logs(driver, disk_space)
         {
             self.begun = Some(driver.begin_compaction());
             self.last_due_at = self.usage.appended_bytes.load(Ordering::Relaxed);
@@ -167,7 +167,7 @@ impl CompactionProgress {
         let retained_bytes =
             usize::try_from(self.usage.interval_bytes / RETAINED_DIVISOR).unwrap_or(usize::MAX);
         let needed = |partition| {
-            let needed = first_of(driver.needed_by_followers(partition), transfers.oldest(partition));
+            let needed = lowest_needed(driver.needed_by_followers(partition), transfers.oldest(partition));
             needed.filter(|_| self.usage.has_room_for_followers(log_bytes))
         };
         let mut compactable = driver.compactable(self.begun.as_ref()?, retained_bytes, needed)?;
@@ -190,7 +190,7 @@ impl CompactionProgress {
         let of_others = *of_all - self.backlog_bytes;
         let kept = self
             .retention
-            .choose(backlogs, self.usage.interval_bytes - of_others);
+            .choose_backlogs(backlogs, self.usage.interval_bytes - of_others);
         self.backlog_bytes = kept.iter().map(|backlog| backlog.bytes).sum();
         *of_all = of_others + self.backlog_bytes;
         kept
@@ -208,7 +208,7 @@ impl CompactionProgress {
             return None;
         };
         self.appended(&records);
-        self.usage.checkpoint_bytes[worker].store(bytes(&records), Ordering::Relaxed);
+        self.usage.checkpoint_bytes[worker].store(record_bytes(&records), Ordering::Relaxed);
         self.kept_bytes = log_bytes(driver);
         Some(records)
     }
@@ -252,20 +252,20 @@ impl Worker {
     }
 }
 
-/// What the logs take in memory, divided by [`MEMORY_FACTOR`], so that it can be compared with bytes of records.
+/// What the logs take in memory, divided by [`MEMORY_PER_RECORD_BYTE`] to compare it with bytes of records.
 fn log_bytes(driver: &Driver) -> u64 {
     let bytes = driver
         .partitions()
         .map(|partition| driver.node(partition).log().bytes() as u64);
-    bytes.sum::<u64>() / MEMORY_FACTOR
+    bytes.sum::<u64>() / MEMORY_PER_RECORD_BYTE
 }
 
 /// The lowest index from which catching-up followers or receivers of snapshots need the log.
-fn first_of(followers: Option<Index>, snapshots: Option<Index>) -> Option<Index> {
+fn lowest_needed(followers: Option<Index>, snapshots: Option<Index>) -> Option<Index> {
     followers.into_iter().chain(snapshots).min()
 }
 
-fn bytes(records: &[(u8, Vec<u8>)]) -> u64 {
+fn record_bytes(records: &[(u8, Vec<u8>)]) -> u64 {
     records.iter().map(|(_, record)| record.len() as u64).sum()
 }
 
@@ -309,10 +309,10 @@ mod tests {
     #[test]
     fn a_follower_that_keeps_up_does_not_hide_one_that_receives_a_snapshot() {
         let [none, early, late] = [None, Some(Index(3)), Some(Index(9))];
-        assert_eq!(first_of(late, early), early);
-        assert_eq!(first_of(early, late), early);
-        assert_eq!(first_of(none, late), late);
-        assert_eq!(first_of(late, none), late);
+        assert_eq!(lowest_needed(late, early), early);
+        assert_eq!(lowest_needed(early, late), early);
+        assert_eq!(lowest_needed(none, late), late);
+        assert_eq!(lowest_needed(late, none), late);
     }
 
     #[tokio::test(start_paused = true)]

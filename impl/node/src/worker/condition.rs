@@ -33,7 +33,7 @@ impl Worker {
         let progress = self.driver.node(partition).progress_of(id);
         Peer {
             id,
-            files: self.health.peer_reports.files_of(id),
+            files: self.health.peer_reports.reported_files(id),
             blockers: self.blockers(partition, id),
             matched: progress.map_or(Index::ZERO, |progress| progress.matched),
         }

@@ -5,7 +5,7 @@ use super::Worker;
 use crate::driver::Output;
 use crate::error::ServeError;
 use crate::health::PeerHealth;
-use crate::metrics::Kind;
+use crate::metrics::RequestKind;
 use katakv_core::{NodeId, Refusal, Reply, RequestId};
 use katakv_policy::replica::Data;
 use katakv_wire::wire::PeerFrame;
@@ -65,7 +65,7 @@ impl Worker {
                 frames.retain(|frame| frame.partition != *partition);
             }
             if !frames.is_empty() && self.health.is_inbound_quiet(to) {
-                frames.retain(|frame| !self.leads_unanswered(frame.partition));
+                frames.retain(|frame| !self.is_unanswered_leader(frame.partition));
             }
             frames.retain(|frame| self.repeated_acks.must_send(frame.partition, &frame.message, now));
             *frames = self.moves.held.hold_limited(&self.driver, to, mem::take(frames));
@@ -85,7 +85,7 @@ impl Worker {
 
     /// Replies to a client, or defers the request if it may wait for a better reply.
     pub(super) fn reply(&mut self, id: RequestId, mut reply: Reply) {
-        if self.requests.take_own(id) {
+        if self.requests.take_internal(id) {
             return self.recorder.replied(id, &reply);
         }
         let Some(mut pending) = self.requests.answer(id, &reply, &self.driver) else {
@@ -93,14 +93,14 @@ impl Worker {
         };
         self.recorder.replied(id, &reply);
         let took = pending.since.elapsed();
-        self.metrics.answered(pending.kind, took);
-        if pending.was_deferred && pending.kind == Kind::Read {
-            self.metrics.read_waited(took);
+        self.metrics.observe_request(pending.kind, took);
+        if pending.was_deferred && pending.kind == RequestKind::Read {
+            self.metrics.observe_read_wait(took);
         }
         if let Reply::Written { at, .. } = &reply {
             let share = &mut pending.reply_slot.permit;
             self.backpressure
-                .acknowledged(&self.driver, pending.partition, *at, share);
+                .hold_until_applied(&self.driver, pending.partition, *at, share);
         }
         // The protocol counts every follower that has ever acknowledged the entry. It cannot know which of them are gone.
         if let (Some(level), Reply::Written { at, copies, .. }) = (pending.awaited, &mut reply) {

@@ -8,7 +8,7 @@ use crate::driver::HandleError;
 use crate::error::ServeError;
 use crate::gather::Report;
 use crate::inbox::Event;
-use crate::metrics::Kind;
+use crate::metrics::RequestKind;
 use crate::reply_slot::ReplySlot;
 use crate::snapshots::PageRequest;
 use crate::worker::deferred::DeferredRequest;
@@ -23,7 +23,7 @@ use katakv_storage::wal::WalError;
 use katakv_wire::wire::{ClientReply, ClientRequest, PartitionStatus, PeerFrame, Wait};
 use tokio::time::Instant;
 
-fn refuse(from: NodeId, partition: Partition, error: HandleError, connection: &ConnectionHandle) {
+fn refuse_message(from: NodeId, partition: Partition, error: HandleError, connection: &ConnectionHandle) {
     tracing::warn!(peer = %connection.addr, node = %from, %partition, %error, "refusing a message");
     connection.close(CloseReason::Refused);
 }
@@ -45,7 +45,7 @@ impl Worker {
                     from: starts.from,
                     to: starts.to,
                 };
-                if self.admit(from, envelope, &frame.message)? {
+                if self.admit_message(from, envelope, &frame.message)? {
                     return self.handle_message(from, frame, &connection);
                 }
                 self.discard_snapshot(&frame);
@@ -77,7 +77,7 @@ impl Worker {
             }
             Event::Page { request, reply } => {
                 if let Some(partition) = self.requests.partition_of(request) {
-                    self.scans.closed(partition);
+                    self.scans.note_closed(partition);
                 }
                 self.reply(request, reply);
                 Ok(())
@@ -94,7 +94,7 @@ impl Worker {
 
     /// Builds a replica's report: its status, and the facts that need a clock.
     fn report(&mut self, mut status: PartitionStatus) -> Report {
-        status.leader_for_ms = self.leaders.since(status.partition).elapsed().as_millis() as u64;
+        status.leader_for_ms = self.leaders.last_change(status.partition).elapsed().as_millis() as u64;
         Report {
             unfit_followers: self.unfit_followers(status.partition),
             has_caught_up: self.has_caught_up(status.partition),
@@ -115,7 +115,7 @@ impl Worker {
             return Ok(());
         }
         if self.is_misplaced(from, frame.partition) {
-            refuse(from, frame.partition, Violation::NotAPeer.into(), connection);
+            refuse_message(from, frame.partition, Violation::NotAPeer.into(), connection);
             self.discard_snapshot(&frame);
             return Ok(());
         }
@@ -157,11 +157,11 @@ impl Worker {
             Err(HandleError::Store(error)) => Err(ServeError::Store(error)),
             // Keep the connection open, because a new one would let the stopped partition continue.
             Err(HandleError::Violation(Violation::ContradictsCommitted(_))) => {
-                self.health.bootstrap.contradict(from, partition);
+                self.health.bootstrap.note_contradiction(from, partition);
                 Ok(())
             }
             Err(error @ (HandleError::Violation(_) | HandleError::Limit(_))) => {
-                refuse(from, partition, error, connection);
+                refuse_message(from, partition, error, connection);
                 Ok(())
             }
         }
@@ -228,13 +228,13 @@ impl Worker {
         if self.health.bootstrap.stops(partition) {
             return reply_slot.reply(Refusal::NotLeader { leader: None });
         }
-        if let Some(refusal) = self.refuses_ttl_keys(partition, &body) {
+        if let Some(refusal) = self.ttl_keys_refusal(partition, &body) {
             return reply_slot.reply(refusal);
         }
         if self.backpressure.refuses(self.driver.stores(), &body) {
             return reply_slot.reply(Refusal::Busy);
         }
-        if matches!(wait, Wait::IfCurrent(_)) && !body.needs_leader() && !self.is_current(partition) {
+        if matches!(wait, Wait::IfCurrent(_)) && !body.needs_leader() && !self.is_up_to_date(partition) {
             Mechanism::ReadSentAway.reached();
             return reply_slot.reply(Refusal::Busy);
         }
@@ -249,10 +249,10 @@ impl Worker {
             RequestBody::Read { .. }
             | RequestBody::ReadKeys { .. }
             | RequestBody::StaleRead { .. }
-            | RequestBody::Scan { .. } => Kind::Read,
-            RequestBody::LinearizableRead { .. } => Kind::LinearizableRead,
-            _ if body.write_level().is_some() => Kind::Write,
-            _ => Kind::Other,
+            | RequestBody::Scan { .. } => RequestKind::Read,
+            RequestBody::LinearizableRead { .. } => RequestKind::LinearizableRead,
+            _ if body.write_level().is_some() => RequestKind::Write,
+            _ => RequestKind::Other,
         };
         // A follower still has to send clients to its leader.
         if !self.may_serve(partition, Data::Values)
@@ -261,7 +261,7 @@ impl Worker {
         {
             return reply_slot.reply(Refusal::Damaged);
         }
-        if kind == Kind::Write {
+        if kind == RequestKind::Write {
             self.log_spans.push(partition, reply_slot.span.as_parent());
         }
         let pending = PendingRequest {
@@ -281,9 +281,9 @@ impl Worker {
     }
 
     /// Whether the replica is roughly up to date. A sick one lags, and one without a leader may be cut off.
-    fn is_current(&self, partition: Partition) -> bool {
+    fn is_up_to_date(&self, partition: Partition) -> bool {
         let node = self.driver.node(partition);
-        let is_in_touch = node.leader().is_some() || self.leaders.had_one_lately(partition);
+        let is_in_touch = node.leader().is_some() || self.leaders.had_leader_recently(partition);
         is_in_touch && !self.is_late(partition) && !self.health.leaves_work_to(node.peers())
     }
 

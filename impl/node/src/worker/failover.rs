@@ -18,18 +18,18 @@ use std::time::Duration;
 
 /// For how long a leader's heartbeats may be unanswered before it stops sending. With the default timeouts, it has
 /// stepped down by then.
-const UNANSWERED_MAX: Duration = Duration::from_millis(500);
+const HEARTBEATS_UNANSWERED_FOR: Duration = Duration::from_millis(500);
 
 impl Worker {
     /// Whether the replica leads, although no quorum answers its heartbeats.
-    pub(super) fn leads_unanswered(&self, partition: Partition) -> bool {
+    pub(super) fn is_unanswered_leader(&self, partition: Partition) -> bool {
         let node = self.driver.node(partition);
         let heartbeat = self.timers.timing().heartbeat;
         let answers = |member: NodeId| {
             let missed = node
                 .progress_of(member)
                 .map_or(0, |progress| progress.missed_heartbeats);
-            missed <= MISSED_HEARTBEATS_MAX || heartbeat.saturating_mul(missed) <= UNANSWERED_MAX
+            missed <= MISSED_HEARTBEATS_MAX || heartbeat.saturating_mul(missed) <= HEARTBEATS_UNANSWERED_FOR
         };
         !node.members().quorum(answers)
     }

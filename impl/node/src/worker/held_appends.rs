@@ -4,7 +4,7 @@
 use crate::driver::Driver;
 use crate::peer_connection::message_bytes;
 use crate::peers::Peers;
-use crate::rates::Rates;
+use crate::rates::MoveRateLimits;
 use katakv_core::{Message, NodeId, Partition};
 use katakv_wire::wire::PeerFrame;
 use std::collections::{BTreeMap, VecDeque};
@@ -14,13 +14,13 @@ use tokio::time::Instant;
 #[derive(Debug)]
 pub(super) struct HeldAppends {
     /// The rate limits, which the other workers and the snapshot transfers share.
-    pub(super) rates: Arc<Rates>,
+    pub(super) rates: Arc<MoveRateLimits>,
     /// The held frames, in order, by partition and joining replica.
     frames: BTreeMap<(Partition, NodeId), VecDeque<PeerFrame>>,
 }
 
 /// Whether `frame` has entries from before the move that brings its partition to `to`.
-fn is_limited(driver: &Driver, to: NodeId, frame: &PeerFrame) -> bool {
+fn is_rate_limited(driver: &Driver, to: NodeId, frame: &PeerFrame) -> bool {
     let Some(group) = driver.node(frame.partition).group() else {
         return false;
     };
@@ -30,7 +30,7 @@ fn is_limited(driver: &Driver, to: NodeId, frame: &PeerFrame) -> bool {
 }
 
 impl HeldAppends {
-    pub(super) fn new(rates: Arc<Rates>) -> HeldAppends {
+    pub(super) fn new(rates: Arc<MoveRateLimits>) -> HeldAppends {
         let frames = BTreeMap::new();
         HeldAppends { rates, frames }
     }
@@ -42,11 +42,11 @@ impl HeldAppends {
         to: NodeId,
         mut frames: Vec<PeerFrame>,
     ) -> Vec<PeerFrame> {
-        if self.frames.is_empty() && !frames.iter().any(|frame| is_limited(driver, to, frame)) {
+        if self.frames.is_empty() && !frames.iter().any(|frame| is_rate_limited(driver, to, frame)) {
             return frames;
         }
         for frame in std::mem::take(&mut frames) {
-            match self.frames.contains_key(&(frame.partition, to)) || is_limited(driver, to, &frame) {
+            match self.frames.contains_key(&(frame.partition, to)) || is_rate_limited(driver, to, &frame) {
                 true => self
                     .frames
                     .entry((frame.partition, to))
@@ -62,11 +62,11 @@ impl HeldAppends {
     pub(super) fn send(&mut self, driver: &Driver, peers: &Peers) {
         let has_ended =
             |partition| driver.has(partition) && driver.node(partition).members().moving.is_none();
-        self.rates.end(has_ended);
+        self.rates.remove_ended(has_ended);
         for ((partition, to), mut held) in std::mem::take(&mut self.frames) {
-            while let Some(frame) = held.pop_front_if(|_| self.rates.waits_until(partition, to).is_none()) {
-                if is_limited(driver, to, &frame) {
-                    self.rates.sent(partition, to, message_bytes(&frame.message));
+            while let Some(frame) = held.pop_front_if(|_| self.rates.paused_until(partition, to).is_none()) {
+                if is_rate_limited(driver, to, &frame) {
+                    self.rates.note_sent(partition, to, message_bytes(&frame.message));
                 }
                 peers
                     .get(to)
@@ -81,7 +81,7 @@ impl HeldAppends {
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         let next = |(partition, to): &(Partition, NodeId)| {
             self.rates
-                .waits_until(*partition, *to)
+                .paused_until(*partition, *to)
                 .unwrap_or_else(Instant::now)
         };
         self.frames.keys().map(next).min()

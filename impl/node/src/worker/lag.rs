@@ -11,7 +11,7 @@ use katakv_policy::takeover::{Follower, Lag, TransferBlocker};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-const CURRENT_FOR_MS: u64 = bounds::CURRENT_FOR.as_millis() as u64;
+const REPLICA_LAG_MAX_MS: u64 = bounds::REPLICA_LAG_MAX.as_millis() as u64;
 
 /// The lags in one partition.
 #[derive(Debug, Default)]
@@ -53,9 +53,9 @@ impl Worker {
         let node = self.driver.node(partition);
         let lags = &mut self.lags[usize::from(partition.0)];
         // An outage: the replica has heard from no leader for longer than an election takes.
-        if node.leader().is_none() && !self.leaders.had_one_lately(partition) {
+        if node.leader().is_none() && !self.leaders.had_leader_recently(partition) {
             lags.note_outage();
-            lags.stale_until_ms = self.health.clock.steady_ms() + CURRENT_FOR_MS;
+            lags.stale_until_ms = self.health.clock.steady_ms() + REPLICA_LAG_MAX_MS;
         }
         let Message::Append { epoch, commit, .. } = *message else {
             return;
@@ -73,7 +73,7 @@ impl Worker {
         }
         let applied = node.applied().index;
         let now_ms = self.health.clock.steady_ms();
-        lags.own.note(commit, applied, now_ms, CURRENT_FOR_MS);
+        lags.own.note(commit, applied, now_ms, REPLICA_LAG_MAX_MS);
         if !lags.own.is_late(applied, now_ms) {
             // A deposed leader, or one whose barrier is not committed, may know far less than is committed.
             let is_current = !node.checks_rollback() && [node.epoch(), node.applied().epoch] == [epoch; 2];
@@ -104,7 +104,7 @@ impl Worker {
         if !node.serving() {
             return;
         }
-        let within = self.pause_max(partition);
+        let within = self.write_pause_max(partition);
         let now_ms = self.health.clock.steady_ms();
         let lags = &mut self.lags[usize::from(partition.0)];
         lags.has_caught_up = true;
@@ -119,13 +119,13 @@ impl Worker {
 
     /// For how long writes may wait for a follower that takes over. The core waits as long for the target of a
     /// transfer if it counts every heartbeat. On slow disks and links that time grows.
-    pub(super) fn pause_max(&self, partition: Partition) -> Duration {
+    pub(super) fn write_pause_max(&self, partition: Partition) -> Duration {
         let node = self.driver.node(partition);
         let heartbeat = self
             .timers
             .timing()
             .heartbeat
-            .max(self.health.time_needed(node, Timer::Heartbeat));
+            .max(self.health.timer_duration_min(node, Timer::Heartbeat));
         heartbeat.saturating_mul(node.config().limits.transfer_heartbeats.saturating_add(1))
     }
 

@@ -52,16 +52,16 @@ impl Leaders {
     }
 
     /// When the partition's known leader last changed, including to none.
-    pub(super) fn since(&self, partition: Partition) -> Instant {
+    pub(super) fn last_change(&self, partition: Partition) -> Instant {
         self.reported[usize::from(partition.0)].since
     }
 
     /// Whether the partition had a leader until a moment ago.
-    pub(super) fn had_one_lately(&self, partition: Partition) -> bool {
+    pub(super) fn had_leader_recently(&self, partition: Partition) -> bool {
         let ReportedLeader {
             since, has_had_one, ..
         } = self.reported[usize::from(partition.0)];
-        has_had_one && since.elapsed() < bounds::CURRENT_FOR
+        has_had_one && since.elapsed() < bounds::REPLICA_LAG_MAX
     }
 
     /// A router waits for news of elections.
@@ -79,7 +79,7 @@ impl Leaders {
                 continue;
             }
             if (reported.leader.is_some(), leader.is_some()) == (false, true) {
-                metrics.leader_found(reported.since.elapsed());
+                metrics.observe_leaderless_time(reported.since.elapsed());
             }
             if reported.leader == Some(node.id()) {
                 snapshots.cancel(partition);
@@ -175,7 +175,7 @@ impl State {
     fn notify(&mut self) {
         let now = Instant::now();
         for watcher in mem::take(&mut self.waiting) {
-            let news = watcher.news(&self.won);
+            let news = watcher.unknown_elections(&self.won);
             if news.is_empty() && watcher.deadline > now {
                 self.waiting.push_back(watcher);
             } else {
@@ -187,7 +187,7 @@ impl State {
 
 impl Watcher {
     /// The elections that the router does not know of.
-    fn news(&self, won: &WonElections) -> Vec<(Partition, Epoch)> {
+    fn unknown_elections(&self, won: &WonElections) -> Vec<(Partition, Epoch)> {
         let known = |index| self.known.get(index).copied().unwrap_or_default();
         let won = Partition::all().zip(won).enumerate();
         won.filter_map(|(index, (partition, won))| Some((partition, won.filter(|won| *won > known(index))?)))

@@ -67,7 +67,7 @@ use super::metrics::Metrics;
 use super::peers::Peers;
 use super::snapshots::{ActiveTransfers, SnapshotChannels};
 use backpressure::Backpressure;
-use balance::Balance;
+use balance::LeaderBalancer;
 use compaction::CompactionProgress;
 use idle::PacedTimers;
 use katakv_core::{Input, PARTITIONS, Partition, Request, Role};
@@ -105,10 +105,10 @@ struct Worker {
     log_spans: LogSpans,
     leaders: Leaders,
     lags: [lag::Lags; PARTITIONS as usize],
-    pauses: [Option<transfer_leadership::Pause>; PARTITIONS as usize],
+    pauses: [Option<transfer_leadership::LatestTransfer>; PARTITIONS as usize],
     /// The partitions whose leaders send nothing until the rules are asked again.
     silent: Vec<Partition>,
-    balance: Balance,
+    balance: LeaderBalancer,
     compaction: CompactionProgress,
     disk_space: Arc<DiskSpace>,
     health: Arc<Health>,
@@ -164,7 +164,7 @@ impl Worker {
         self.expire_keys()?;
         self.report_ttl_keys();
         self.review_replicas()?;
-        self.note_marks()?;
+        self.log_leaving_nodes()?;
         if has_fired {
             self.outrank_wrong_copies()?;
         }
@@ -189,7 +189,7 @@ impl Worker {
     async fn wait_for_events(&mut self, events: &mut Vec<Event>) {
         // A worker without a partition has no timer, but the log cannot be purged without its checkpoints.
         let timer = self.timers.next();
-        let timer = timer.unwrap_or_else(|| Instant::now() + bounds::EXAMINED_EVERY);
+        let timer = timer.unwrap_or_else(|| Instant::now() + bounds::HEALTH_CHECK_INTERVAL);
         let deadlines = [
             self.requests.next_deadline(),
             self.next_clock_check(),
@@ -226,7 +226,7 @@ impl Worker {
         if !self.backpressure.may_go_on() {
             return Ok(());
         }
-        for partition in self.requests.in_turn(&self.driver) {
+        for partition in self.requests.partitions_in_turn(&self.driver) {
             while let Some(mut batch) = self.next_batch(partition) {
                 self.withhold_overdue_keys(partition, &mut batch)?;
                 self.requests
@@ -252,7 +252,7 @@ impl Worker {
             return None;
         }
         let linearizable_reads_max = self.linearizable_reads_max(partition);
-        let scans_max = self.scans.room(partition);
+        let scans_max = self.scans.free_slots(partition);
         self.requests
             .next_batch(partition, linearizable_reads_max, scans_max)
     }
@@ -280,7 +280,7 @@ impl Worker {
     fn fire_timers(&mut self) -> Result<bool, ServeError> {
         let (now, mut has_fired) = (Instant::now(), false);
         while let Some((partition, timer)) = self.timers.pop_due(now) {
-            self.fire(partition, timer)?;
+            self.fire_timer(partition, timer)?;
             self.note_lags_of_followers(partition);
             self.end_overdue_transfer(partition)?;
             has_fired = true;
@@ -314,7 +314,7 @@ impl Worker {
             Ok(()) => {
                 let outputs = &self.outputs[before..];
                 self.backpressure.add_replies(outputs);
-                self.scans.opened(partition, outputs);
+                self.scans.note_opened(partition, outputs);
             }
             Err(HandleError::Violation(_) | HandleError::Limit(_)) => self.recorder.refused(),
             // A store error ends the process, so it is not recorded.

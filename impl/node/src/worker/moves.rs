@@ -130,7 +130,7 @@ impl Worker {
     }
 
     /// Makes each leader note in its log which nodes are leaving. Their removal waits for these notes.
-    pub(super) fn note_marks(&mut self) -> Result<(), ServeError> {
+    pub(super) fn log_leaving_nodes(&mut self) -> Result<(), ServeError> {
         for partition in self.driver.partitions().filter(|partition| *partition != LISTING) {
             let node = self.driver.node(partition);
             let note = node

@@ -47,7 +47,7 @@ impl RebuildState {
 
 impl Worker {
     /// Whether a replica may get `message`, which may be from or for an earlier incarnation of a node.
-    pub(super) fn admit(
+    pub(super) fn admit_message(
         &mut self,
         from: NodeId,
         envelope: Envelope,
@@ -101,7 +101,7 @@ impl Worker {
     }
 
     /// Handles a due timer. A replica that the bootstrap holds back only repeats its open questions.
-    pub(super) fn fire(&mut self, partition: Partition, timer: Timer) -> Result<(), ServeError> {
+    pub(super) fn fire_timer(&mut self, partition: Partition, timer: Timer) -> Result<(), ServeError> {
         let (bootstrap, replica) = (&self.health.bootstrap, self.driver.node(partition));
         let missing: Vec<NodeId> = match () {
             () if bootstrap.stops(partition) => Vec::new(),

@@ -4,7 +4,7 @@ use super::batches::Batches;
 use super::deferred::{DeferredRequest, DeferredRequests};
 use crate::bounds;
 use crate::driver::{Driver, Replica};
-use crate::metrics::Kind;
+use crate::metrics::RequestKind;
 use crate::reply_slot::ReplySlot;
 use katakv_core::{AckLevel, Partition, Refusal, Reply, Request, RequestBody, RequestId};
 use katakv_wire::wire::{ClientReply, Error};
@@ -31,7 +31,7 @@ pub(super) struct PendingRequest {
     pub(super) reply_slot: ReplySlot,
     /// The request, if it may be deferred.
     pub(super) deferrable: Option<DeferredRequest>,
-    pub(super) kind: Kind,
+    pub(super) kind: RequestKind,
     pub(super) since: Instant,
     /// Until when the client lets the request wait.
     pub(super) deadline: Instant,
@@ -62,14 +62,14 @@ impl Requests {
     }
 
     /// Makes a request that has no client. The caller gives it to the replica.
-    pub(super) fn add_own(&mut self, body: RequestBody) -> Request {
+    pub(super) fn add_internal(&mut self, body: RequestBody) -> Request {
         let id = self.next_id();
         self.own.insert(id);
         Request { id, body }
     }
 
     /// Whether `id` is a request without a client. If so, the request is forgotten.
-    pub(super) fn take_own(&mut self, id: RequestId) -> bool {
+    pub(super) fn take_internal(&mut self, id: RequestId) -> bool {
         self.own.remove(&id)
     }
 
@@ -83,7 +83,7 @@ impl Requests {
     }
 
     /// The driver's partitions that have requests, in the order in which they are served.
-    pub(super) fn in_turn(&self, driver: &Driver) -> Vec<Partition> {
+    pub(super) fn partitions_in_turn(&self, driver: &Driver) -> Vec<Partition> {
         let has_requests = |partition: &Partition| !self.batches.is_empty(*partition);
         let mut partitions: Vec<Partition> = driver.partitions().filter(has_requests).collect();
         let first = partitions.partition_point(|partition| *partition < self.first);
@@ -115,8 +115,8 @@ impl Requests {
                 return true;
             };
             // A deferred read is in the event log already, so it must get the protocol's reply.
-            let is_read =
-                matches!(pending.kind, Kind::Read | Kind::LinearizableRead) && !pending.was_deferred;
+            let is_read = matches!(pending.kind, RequestKind::Read | RequestKind::LinearizableRead)
+                && !pending.was_deferred;
             let has_room = !is_read || pending.reply_slot.reply.has_room();
             if !has_room && let Some(pending) = self.pending.remove(&request.id) {
                 pending.reply_slot.reply(Refusal::Busy);
@@ -193,7 +193,7 @@ impl Requests {
     }
 
     fn may_defer(&self) -> bool {
-        self.deferred.len() < bounds::DEFERRED_MAX / self.workers
+        self.deferred.len() < bounds::DEFERRED_REQUESTS_MAX / self.workers
     }
 
     /// Takes a request out to give it `reply`. `None` if it is deferred instead: it may wait for a better reply.

@@ -65,7 +65,7 @@ pub(super) struct Retention(BTreeMap<(Partition, Index), u64>);
 
 impl Retention {
     /// The backlogs to keep in this checkpoint: the smallest first, and no more than `room` bytes together.
-    pub(super) fn choose(&mut self, mut backlogs: Vec<Backlog>, mut room: u64) -> Vec<Backlog> {
+    pub(super) fn choose_backlogs(&mut self, mut backlogs: Vec<Backlog>, mut room: u64) -> Vec<Backlog> {
         let before = mem::take(&mut self.0);
         backlogs.sort_by_key(|backlog| backlog.bytes);
         backlogs.retain(|backlog| {
@@ -95,7 +95,7 @@ mod tests {
             bytes: *bytes,
             snapshot_bytes: 100,
         });
-        let kept = retention.choose(backlogs.collect(), room);
+        let kept = retention.choose_backlogs(backlogs.collect(), room);
         kept.iter().map(|backlog| backlog.bytes).collect()
     }
 

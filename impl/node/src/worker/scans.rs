@@ -37,12 +37,12 @@ impl Scans {
     }
 
     /// How many more scans the partition takes now.
-    pub(super) fn room(&self, partition: Partition) -> usize {
+    pub(super) fn free_slots(&self, partition: Partition) -> usize {
         bounds::OPEN_SCANS_MAX.saturating_sub(self.open[usize::from(partition.0)])
     }
 
     /// Counts the views that a step of the partition has taken.
-    pub(super) fn opened(&mut self, partition: Partition, outputs: &[Output]) {
+    pub(super) fn note_opened(&mut self, partition: Partition, outputs: &[Output]) {
         let is_scan = |output: &&Output| matches!(output, Output::Page { .. });
         self.open[usize::from(partition.0)] += outputs.iter().filter(is_scan).count();
     }
@@ -60,7 +60,7 @@ impl Scans {
     }
 
     /// Notes that one of the partition's pages has been read.
-    pub(super) fn closed(&mut self, partition: Partition) {
+    pub(super) fn note_closed(&mut self, partition: Partition) {
         self.open[usize::from(partition.0)] -= 1;
     }
 }

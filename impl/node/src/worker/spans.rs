@@ -18,25 +18,25 @@ struct PartitionSpans {
 }
 
 impl LogSpans {
-    fn of(&mut self, partition: Partition) -> &mut PartitionSpans {
+    fn partition_mut(&mut self, partition: Partition) -> &mut PartitionSpans {
         &mut self.0[usize::from(partition.0)]
     }
 
     /// A write joins the partition's next batch.
     pub(super) fn push(&mut self, partition: Partition, parent: Option<ParentSpan>) {
-        let next_batch = &mut self.of(partition).next_batch;
+        let next_batch = &mut self.partition_mut(partition).next_batch;
         if next_batch.len() < PARENTS_MAX {
             next_batch.extend(parent);
         }
     }
 
     pub(super) fn take_batch(&mut self, partition: Partition) -> Vec<ParentSpan> {
-        mem::take(&mut self.of(partition).next_batch)
+        mem::take(&mut self.partition_mut(partition).next_batch)
     }
 
     /// Notes that `records` more records are synced, and ends the spans that have waited for them.
     pub(super) fn synced(&mut self, partition: Partition, records: u32) {
-        self.of(partition).unsynced.retain_mut(|(left, _)| {
+        self.partition_mut(partition).unsynced.retain_mut(|(left, _)| {
             *left = left.saturating_sub(records);
             *left > 0
         });
@@ -69,7 +69,7 @@ impl Worker {
                 span
             });
             let unsynced = (node.records_in_flight(), spans.collect());
-            self.log_spans.of(partition).unsynced.push(unsynced);
+            self.log_spans.partition_mut(partition).unsynced.push(unsynced);
         }
     }
 }
@@ -82,8 +82,8 @@ mod tests {
     #[test]
     fn the_spans_of_a_batch_end_when_all_records_up_to_its_own_are_synced() {
         let (mut spans, partition) = (LogSpans::default(), Partition(3));
-        let unsynced = |spans: &mut LogSpans| spans.of(partition).unsynced.len();
-        spans.of(partition).unsynced = vec![(1, Vec::new()), (3, Vec::new())];
+        let unsynced = |spans: &mut LogSpans| spans.partition_mut(partition).unsynced.len();
+        spans.partition_mut(partition).unsynced = vec![(1, Vec::new()), (3, Vec::new())];
         for (records, left) in [(1, 1), (1, 1), (1, 0)] {
             spans.synced(partition, records);
             assert_eq!(unsynced(&mut spans), left);

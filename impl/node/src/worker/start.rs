@@ -8,7 +8,7 @@ use super::rebuild::RebuildState;
 use super::requests::Requests;
 use super::scans::Scans;
 use super::timers::{Pace, Timers};
-use super::{Backpressure, Balance, LogSpans, PacedTimers, RepeatedAcks, Worker, scans};
+use super::{Backpressure, LeaderBalancer, LogSpans, PacedTimers, RepeatedAcks, Worker, scans};
 use crate::bounds;
 use crate::config::ServerConfig;
 use crate::dir_lock::{DirLock, DirWriter};
@@ -22,7 +22,7 @@ use crate::health::Health;
 use crate::inbox::{Event, Inbox};
 use crate::metrics::Metrics;
 use crate::peers::Peers;
-use crate::rates::Rates;
+use crate::rates::MoveRateLimits;
 use crate::snapshots::{ActiveTransfers, SnapshotChannels, SnapshotQueues};
 use katakv_platform::{self as platform, blocking};
 use katakv_policy::incarnation::Incarnation;
@@ -49,14 +49,14 @@ pub struct WorkerContext {
 }
 
 /// An open node that does not run yet.
-pub(super) struct Opened {
+pub(super) struct OpenedNode {
     pub(super) workers: Vec<Worker>,
     wal: Arc<WalHandle>,
     pub(super) lock: DirLock,
     directory: Arc<DirectoryWatch>,
     staging: Staging,
     active_transfers: Arc<ActiveTransfers>,
-    rates: Arc<Rates>,
+    rates: Arc<MoveRateLimits>,
     pub(super) scan_pages: UnboundedReceiver<scans::Page>,
 }
 
@@ -165,7 +165,7 @@ pub(super) fn open(
     inbox: &Inbox,
     events: Vec<UnboundedReceiver<Event>>,
     context: WorkerContext,
-) -> Result<Opened, ServeError> {
+) -> Result<OpenedNode, ServeError> {
     let WorkerContext {
         peer_connections,
         layout,
@@ -183,7 +183,7 @@ pub(super) fn open(
     health.bootstrap.open(&config, lock.writer(), origin, links);
     let synced_file = Arc::new(SyncedFile::create(&config.data, wal.synced_through()));
     let directory = DirectoryWatch::begin(config.data.clone(), lock.writer());
-    let directory = Arc::new(directory.syncing(Arc::clone(&synced_file)));
+    let directory = Arc::new(directory.with_synced_file(Arc::clone(&synced_file)));
     let incarnation = Incarnation(platform::rng().random());
     let usage = Arc::new(WalUsage::new(count, config.checkpoint_bytes, wal.bytes()));
     let mut recorder = match &config.record {
@@ -202,7 +202,7 @@ pub(super) fn open(
         let Output::Arm { partition, timer } = output else {
             unreachable!("recovery only arms timers");
         };
-        timers[inbox.worker_of(partition)].arm(partition, timer, Pace::Normal, now);
+        timers[inbox.worker_index(partition)].arm(partition, timer, Pace::Normal, now);
         recorder.armed(partition, timer);
     }
     recorder.effects_executed();
@@ -220,7 +220,7 @@ pub(super) fn open(
         }
     };
     let wal = Arc::new(WalHandle::start(wal, count, notify)?);
-    health.watch(wal.stopwatch(), driver.stores().stopwatch());
+    health.register_stopwatches(wal.stopwatch(), driver.stores().stopwatch());
     health.slow_reads.get_or_init(|| driver.stores().slow_reads());
     health
         .scrub
@@ -228,9 +228,9 @@ pub(super) fn open(
         .get_or_init(|| Arc::clone(driver.stores().damage()));
     let staging = driver.stores().staging().clone();
     let (active_transfers, watchers) = (Arc::<ActiveTransfers>::default(), Arc::<Watchers>::default());
-    let rates = Arc::<Rates>::default();
+    let rates = Arc::<MoveRateLimits>::default();
     let (scans, scan_pages) = unbounded_channel();
-    let drivers = driver.split(count, |partition| inbox.worker_of(partition));
+    let drivers = driver.split(count, |partition| inbox.worker_index(partition));
     let parts = drivers
         .into_iter()
         .zip(events)
@@ -256,7 +256,7 @@ pub(super) fn open(
         lags: Default::default(),
         pauses: Default::default(),
         silent: Vec::new(),
-        balance: Balance::new(config.balance_after),
+        balance: LeaderBalancer::new(config.balance_after),
         compaction: CompactionProgress::new(Arc::clone(&usage)),
         disk_space: Arc::clone(&disk_space),
         health: Arc::clone(&health),
@@ -268,7 +268,7 @@ pub(super) fn open(
         recorder,
         metrics: Arc::clone(&metrics),
     };
-    Ok(Opened {
+    Ok(OpenedNode {
         workers: parts.enumerate().map(worker).collect(),
         wal,
         lock,

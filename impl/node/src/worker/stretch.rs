@@ -8,20 +8,20 @@ use tokio::time::Instant;
 
 /// How far the timer of one replica is stretched.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Stretch {
+pub(super) struct TimerStretch {
     /// When the replica's election timer was armed, or when the replica last counted a heartbeat.
     pub(super) since: Instant,
 }
 
-impl Stretch {
-    pub(super) fn new(since: Instant) -> Stretch {
-        Stretch { since }
+impl TimerStretch {
+    pub(super) fn new(since: Instant) -> TimerStretch {
+        TimerStretch { since }
     }
 
     /// The replica's input for a due `timer` that must run for `needed`. `None` if the timer is extended.
     pub(super) fn input(&mut self, timer: Timer, needed: Duration, now: Instant) -> Option<Input> {
         if now >= self.since + needed {
-            *self = Stretch::new(now);
+            *self = TimerStretch::new(now);
             return Some(Input::Timeout(timer));
         }
         Mechanism::TimeoutStretched.reached();
@@ -38,7 +38,7 @@ mod tests {
         let (began, ms) = (Instant::now(), Duration::from_millis);
         let uncounted = Input::UncountedHeartbeat;
         for (timer, early) in [(Timer::Election, None), (Timer::Heartbeat, Some(uncounted))] {
-            let mut stretch = Stretch::new(began);
+            let mut stretch = TimerStretch::new(began);
             for (at, needed, counts) in [
                 (300, 300, true),
                 (600, 800, false),

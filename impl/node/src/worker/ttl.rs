@@ -25,7 +25,7 @@ pub(super) fn stamp_ttls(body: &mut RequestBody, clock: &Clock) {
 impl Worker {
     /// The refusal for a request that adds more keys with a TTL than the partition has room for. The few
     /// uncommitted writes do not count. Committed ones do, even if this node's disk lacks them yet.
-    pub(super) fn refuses_ttl_keys(&self, partition: Partition, body: &RequestBody) -> Option<Refusal> {
+    pub(super) fn ttl_keys_refusal(&self, partition: Partition, body: &RequestBody) -> Option<Refusal> {
         let node = self.driver.node(partition);
         let deadlines = node.store().deadlines();
         let is_new = |op: &&Op| op.since_ms().is_some() && deadlines.get(op.key()).is_none();
@@ -71,7 +71,7 @@ impl Worker {
         let Some(removal) = removal.filter(|_| !self.disk_space.is_full()) else {
             return Ok(());
         };
-        let removal = self.requests.add_own(removal);
+        let removal = self.requests.add_internal(removal);
         self.handle(partition, Input::Requests(vec![removal]))
     }
 

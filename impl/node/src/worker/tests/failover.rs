@@ -34,7 +34,7 @@ async fn a_leader_stops_sending_while_it_hears_neither_a_quorum_nor_the_question
         single.worker.peer_connections.all()[0]
             .link
             .lock()
-            .note_question();
+            .note_question_received();
         advance(Duration::from_millis(quiet_ms)).await;
         for _ in 0..heartbeats {
             single.sent();

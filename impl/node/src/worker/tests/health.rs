@@ -11,7 +11,7 @@ use tokio::time::advance;
 impl SingleWorker {
     fn fill_disk(&mut self) {
         self.worker.disk_space.set_free(1000, 1600);
-        self.worker.health.examine(Duration::ZERO);
+        self.worker.health.update_diagnosis(Duration::ZERO);
         assert_eq!(self.worker.health.fault(), Some(HealthFault::DiskIsFull));
     }
 
@@ -40,7 +40,7 @@ async fn a_sick_leader_hands_over_to_a_fit_follower_and_otherwise_stays() {
     ] {
         let mut single = SingleWorker::leading().await;
         for follower in away {
-            single.worker.peer_connections.all()[*follower].disconnected();
+            single.worker.peer_connections.all()[*follower].note_disconnected();
         }
         single.fill_disk();
         assert_eq!(
@@ -63,7 +63,7 @@ async fn a_replica_without_a_leader_refuses_only_reads_that_can_go_elsewhere() {
         !single.is_read_refused(P, Wait::IfCurrent(0), Refusal::Busy),
         "an election is short"
     );
-    advance(bounds::CURRENT_FOR).await;
+    advance(bounds::REPLICA_LAG_MAX).await;
     assert!(
         single.is_read_refused(P, Wait::IfCurrent(200), Refusal::Busy)
             && !single.is_read_refused(P, Wait::UpTo(200), Refusal::Busy)
@@ -120,7 +120,7 @@ async fn a_leader_whose_log_hangs_steps_down_unless_nobody_else_is_fit() {
             .iter()
             .filter(|_| !has_followers)
         {
-            follower.disconnected();
+            follower.note_disconnected();
         }
         single.worker.health.hang(0, Duration::from_secs(1)).await;
         single.iterate([]);
@@ -174,8 +174,8 @@ async fn between_two_clocks_that_disagree_a_key_ends_late_and_never_early() {
 async fn a_partition_that_meets_another_history_neither_leads_nor_follows_nor_answers() {
     let (mut single, other) = (SingleWorker::leading().await, Partition(4));
     let bootstrap = Arc::clone(&single.worker.health.bootstrap);
-    bootstrap.contradict(FOLLOWERS[0], P);
-    bootstrap.contradict(FOLLOWERS[0], other);
+    bootstrap.note_contradiction(FOLLOWERS[0], P);
+    bootstrap.note_contradiction(FOLLOWERS[0], other);
     assert!(
         bootstrap
             .stopped()
@@ -190,7 +190,7 @@ async fn a_partition_that_meets_another_history_neither_leads_nor_follows_nor_an
     );
     assert_eq!(single.worker.driver.node(P).leader(), None);
     single.sent();
-    single.worker.fire(P, Timer::Election).unwrap();
+    single.worker.fire_timer(P, Timer::Election).unwrap();
     single.append(other, vec![put(other, 1)]).await;
     assert!(single.sent().is_empty());
     assert_eq!(single.worker.driver.node(other).log().last(), EntryId::ZERO);
@@ -276,7 +276,7 @@ async fn a_node_admits_no_peer_before_its_bootstrap_is_on_the_disk_and_none_of_a
         nodes[0].origin().clone()
     };
     assert!(!bootstrap.admits(one) && bootstrap.waits().unwrap().contains("when n1, n2 can be reached"));
-    bootstrap.hear(one, 0, bootstrapped(1)).await.unwrap();
+    bootstrap.note_origin(one, 0, bootstrapped(1)).await.unwrap();
     let stored = crate::driver::bootstrap_file::read(single.data_dir.path());
     assert_matches!(
         stored,
@@ -287,7 +287,7 @@ async fn a_node_admits_no_peer_before_its_bootstrap_is_on_the_disk_and_none_of_a
     );
     assert!(bootstrap.joined() == Joined::Later && !bootstrap.lets_new_replicas_go_on());
     for (id, is_stranger) in [(2, true), (1, false)] {
-        bootstrap.hear(other, 0, bootstrapped(id)).await.unwrap();
+        bootstrap.note_origin(other, 0, bootstrapped(id)).await.unwrap();
         assert_eq!(
             [
                 bootstrap.is_stranger(other),

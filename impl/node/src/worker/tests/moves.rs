@@ -163,7 +163,7 @@ async fn only_a_replica_that_the_layout_leaves_out_asks_the_members() {
             .moves
             .layout
             .committed(P, &katakv_core::Group { at, members, note });
-        single.worker.fire(P, Timer::Heartbeat).unwrap();
+        single.worker.fire_timer(P, Timer::Heartbeat).unwrap();
         single.iterate([]);
         let asked = single
             .sent()

@@ -198,10 +198,10 @@ async fn a_replica_that_has_caught_up_once_stays_ready_when_it_falls_behind() {
         (1, 9, true),
         (1, 9, true),
     ] {
-        advance(bounds::CURRENT_FOR).await;
+        advance(bounds::REPLICA_LAG_MAX).await;
         let connection = &connections[epoch as usize];
         single.iterate([on_connection(connection, partition, heartbeat(epoch, commit))]);
-        advance(bounds::CURRENT_FOR).await;
+        advance(bounds::REPLICA_LAG_MAX).await;
         assert_eq!(single.worker.has_caught_up(partition), has_caught_up);
         assert_eq!(single.worker.is_late(partition), commit > 1);
     }
@@ -227,12 +227,12 @@ async fn a_replica_has_to_catch_up_again_after_each_kind_of_outage() {
     ] {
         match before {
             "a new connection" => connection = new_connection(),
-            "no way back" => single.worker.peer_connections.all()[0].disconnected(),
+            "no way back" => single.worker.peer_connections.all()[0].note_disconnected(),
             "no leader" => {
                 single.input(partition, Input::Timeout(Timer::Election));
-                advance(bounds::CURRENT_FOR).await;
+                advance(bounds::REPLICA_LAG_MAX).await;
             }
-            _ => advance(bounds::CURRENT_FOR).await,
+            _ => advance(bounds::REPLICA_LAG_MAX).await,
         }
         single.iterate([on_connection(&connection, partition, heartbeat(1, commit))]);
         assert_eq!(single.worker.has_caught_up(partition), has_caught_up, "{before}");
