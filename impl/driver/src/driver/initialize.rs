@@ -54,7 +54,7 @@ impl Driver {
         }
         // Keep the list of metadata files that the file `origin` holds. The list differs between releases, so
         // the next start uses it to tell which release wrote the log and the store.
-        origin::mark_with(dir, survey.listed).map_err(OpenError::directory(dir))
+        origin::mark_with_files(dir, survey.listed).map_err(OpenError::directory(dir))
     }
 
     /// Opens the node in `dir` for a server. Like [`Driver::open`], but also fails if a metadata file is
@@ -74,7 +74,7 @@ impl Driver {
         driver.stores().flush()?;
         let stored_origin = bootstrap_file::open(dir, &driver)?;
         version_file::create(dir)
-            .and_then(|()| data_dir::finish(dir))
+            .and_then(|()| data_dir::mark_finished(dir))
             .map_err(OpenError::directory(dir))?;
         origin::renew(dir);
         Ok((driver, wal, stored_origin))

@@ -249,7 +249,7 @@ impl Driver {
     /// Adds a replica of `partition`, if that partition has never been on this node. Returns whether a
     /// replica was added. The new replica has no records, and its first input must be `StartFact::Join`.
     pub fn add(&mut self, partition: Partition, outputs: &mut Vec<Output>) -> bool {
-        let config = self.config.replica(partition);
+        let config = self.config.replica_config(partition);
         let new = |store| recover(config, [], ReplicaLog::default(), store, &mut self.effects).ok();
         let Some(node) = self.unused.remove(&partition).and_then(new) else {
             return false;

@@ -44,7 +44,7 @@ impl DriverConfig {
     /// The core requires three members, including this node. If the partition moved here later, this node is
     /// not an initial member, so it takes the place of the last one. The resulting list is only a
     /// placeholder: the replica learns the real members from its log before it may vote.
-    pub(super) fn replica(&self, partition: Partition) -> Config {
+    pub(super) fn replica_config(&self, partition: Partition) -> Config {
         let mut members = self.placement.replicas(partition);
         if !members.contains(&self.id) {
             members[REPLICAS - 1] = self.id;
@@ -102,7 +102,8 @@ impl Driver {
 
         // Read the whole log, open the store, and check that the two agree. Accepting the store then deletes
         // the leftover files of a crash.
-        let stopped = StoppedNode::read_as(dir, survey, config).map_err(|error| name_owner(dir, error))?;
+        let stopped =
+            StoppedNode::read_as(dir, survey, config).map_err(|error| explain_wrong_identity(dir, error))?;
         let (stores, partitions) = stopped.open_store(&dir.join("store"))?;
         stopped.check_replicas(&stores, &partitions)?;
         stopped.check_end_of_log()?;
@@ -129,7 +130,7 @@ impl Driver {
                 unused.insert(partition, store);
                 continue;
             }
-            let node = recovery.finish(config.replica(partition), store, &mut effects);
+            let node = recovery.finish(config.replica_config(partition), store, &mut effects);
             let node = node.map_err(OpenError::recover(dir, partition))?;
             let effects = effects.drain(..);
             outputs.extend(effects.map(|effect| Output::new(partition, effect, &stores)));
@@ -167,7 +168,7 @@ pub fn owner_of(Identity(bytes): Identity) -> String {
 
 /// Turns the log's `WrongIdentity` into an error that an operator can act on: either `dir` belongs to another
 /// node, or the configured placement has changed. Returns any other error unchanged.
-fn name_owner(dir: &Path, error: OpenError) -> OpenError {
+fn explain_wrong_identity(dir: &Path, error: OpenError) -> OpenError {
     let OpenError::Wal(WalError::WrongIdentity { expected, found, .. }) = error else {
         return error;
     };

@@ -14,7 +14,7 @@ use katakv_wire::wire::greeting::BOOTSTRAPS;
 use std::path::Path;
 
 /// The metadata files whose existence is recorded in the file `origin`, so that losing one is noticed.
-pub(super) const LISTED: [Part; 5] = [
+pub(super) const TRACKED_FILES: [Part; 5] = [
     Part::NewestSegment,
     Part::Bootstrap,
     Part::Layout,
@@ -43,7 +43,7 @@ pub(super) fn name(part: Part) -> &'static str {
 /// Fails if a file cannot be read, or has the format of a later release or of one before 0.1.0.
 pub fn of(dir: &Path) -> Result<Survey, OpenError> {
     let mut survey = Survey::default();
-    if data_dir::content(dir)
+    if data_dir::list_entries(dir)
         .map_err(OpenError::directory(dir))?
         .is_empty()
     {
@@ -56,9 +56,9 @@ pub fn of(dir: &Path) -> Result<Survey, OpenError> {
     // Read the file `version` first. The read fails if the directory requires a later release, whose other
     // files this program might mistake for damaged ones.
     let version = version_file::read(dir).map(|state| exists(Part::Version).then_some(state));
-    let version = note(&mut survey, Part::Version, version.map_err(OpenError::from))?;
+    let version = record_read(&mut survey, Part::Version, version.map_err(OpenError::from))?;
     survey.has_promised_bootstrap_file =
-        version.is_some_and(|state| state.promised >= version_file::BOOTSTRAP_FILE);
+        version.is_some_and(|state| state.promised >= version_file::FIRST_WITH_BOOTSTRAP_FILE);
     survey.has_promised_bootstraps = version.is_some_and(|state| state.promised >= BOOTSTRAPS);
     // Check only that these parts exist. `stopped.rs` validates the contents of the log and the store.
     for (part, is_there) in [
@@ -69,10 +69,10 @@ pub fn of(dir: &Path) -> Result<Survey, OpenError> {
     ] {
         survey.intact.extend(is_there.then_some(part));
     }
-    survey.bootstrap = note(&mut survey, Part::Bootstrap, bootstrap_file::read(dir))?;
-    note(&mut survey, Part::Layout, layout_file::read(dir))?;
+    survey.bootstrap = record_read(&mut survey, Part::Bootstrap, bootstrap_file::read(dir))?;
+    record_read(&mut survey, Part::Layout, layout_file::read(dir))?;
     let mark = origin::read(dir).map_err(|error| WalError::io("read", &dir.join(origin::FILE))(error).into());
-    if let Some(mark) = note(&mut survey, Part::Origin, mark)? {
+    if let Some(mark) = record_read(&mut survey, Part::Origin, mark)? {
         survey.is_copy = mark.is_copy;
         survey.listed = mark.listed;
     }
@@ -81,7 +81,7 @@ pub fn of(dir: &Path) -> Result<Survey, OpenError> {
 
 /// Records in `survey` whether the `read` of a metadata file found it intact or damaged. Returns the file's
 /// content, or `None` if the file is missing or damaged. Other errors are passed on.
-fn note<T>(
+fn record_read<T>(
     survey: &mut Survey,
     part: Part,
     read: Result<Option<T>, OpenError>,

@@ -271,7 +271,7 @@ fn a_snapshot_that_is_not_in_the_store_is_refused_unless_an_older_release_has_re
         single.wal.sync().unwrap();
         drop(single);
         if is_older {
-            crate::driver::origin::mark_with(dir, None).unwrap();
+            crate::driver::origin::mark_with_files(dir, None).unwrap();
         }
         // Start twice: the first start upgrades an older release's directory, which must then still open.
         for _ in 0..2 {
