@@ -12,7 +12,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 /// The pause after `accept` fails. The error may be "too many open files", which passes when connections end.
-const PAUSE: Duration = Duration::from_millis(50);
+const ACCEPT_ERROR_PAUSE: Duration = Duration::from_millis(50);
 
 /// The shortest time between two warnings about closed connections.
 const WARNING_INTERVAL: Duration = Duration::from_millis(100);
@@ -42,7 +42,7 @@ pub async fn run<F>(
             Ok(accepted) => accepted,
             Err(error) => {
                 tracing::warn!(%error, "cannot accept a connection");
-                tokio::time::sleep(PAUSE).await;
+                tokio::time::sleep(ACCEPT_ERROR_PAUSE).await;
                 continue;
             }
         };

@@ -8,11 +8,11 @@ use std::time::Duration;
 /// Peers have their own limit, so that clients cannot stop the replication.
 pub(crate) const PEERS_MAX: usize = 48;
 /// How many new connections may wait to send their hello while all client slots are taken. Some may be peers.
-pub(crate) const ARRIVING_MAX: usize = 64;
+pub(crate) const ARRIVING_CONNECTIONS_MAX: usize = 64;
 /// How long a connection without a slot may take to send its hello before a newer one can evict it.
 pub(crate) const ARRIVING_KEPT_FOR: Duration = Duration::from_millis(100);
 /// How many connections without a slot may be getting a last reply. Further ones are closed at once.
-pub(crate) const LEAVING_MAX: usize = 64;
+pub(crate) const LEAVING_CONNECTIONS_MAX: usize = 64;
 /// How long an idle connection keeps its slot, even if others need it. If no client has been idle for that
 /// long, a new client is answered "busy".
 pub const PLACE_KEPT_FOR: Duration = Duration::from_secs(1);

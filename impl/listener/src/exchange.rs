@@ -5,7 +5,7 @@ use super::bounds;
 use super::capacity::budget::Share;
 use super::capacity::{Capacity, Place};
 use super::handle::ConnectionHandle;
-use super::replies::{self, Permits, Replies, ReplyPermit, Signs};
+use super::replies::{self, Permits, ProgressSender, Replies, ReplyPermit};
 use crate::error::ConnectionError;
 use katakv_codec as codec;
 use katakv_platform::wait::{self, seldom};
@@ -62,7 +62,7 @@ pub async fn serve<S: Service>(
         // No slot is free. The requests that the client sent together with its hello are not executed.
         Place::Arriving(share) => {
             // Free the arrival slot, so that other connections can arrive while this one leaves.
-            let leaving = capacity.places.leave();
+            let leaving = capacity.places.last_reply_permit();
             drop(share);
             if leaving.is_some() {
                 send_go_away(reader, writer, service).await?;
@@ -75,7 +75,7 @@ pub async fn serve<S: Service>(
     let writing = write(writer, replies, service);
     tokio::pin!(writing);
     let mut leaving = None;
-    let signs = permits.signs();
+    let signs = permits.progress_sender();
     let sends_go_away = tokio::select! {
         biased;
         read = read(&mut reader, permits, (connection, &place), capacity, service, &mut tasks) => {
@@ -84,13 +84,13 @@ pub async fn serve<S: Service>(
         // A partly read request is not executed.
         () = seldom(service.closing()) => true,
         closed = seldom(connection.closing()) => {
-            leaving = capacity.places.leave();
+            leaving = capacity.places.last_reply_permit();
             if !matches!(closed, ConnectionError::Idle) || leaving.is_none() {
                 return Err(closed);
             }
             true
         }
-        never = seldom(send_signs(signs, connection, service)) => match never {},
+        never = seldom(send_progress_signs(signs, connection, service)) => match never {},
         written = &mut writing => return written.map(drop),
     };
     // No more requests are read. Replies may still be due.
@@ -110,7 +110,11 @@ pub async fn serve<S: Service>(
 }
 
 /// Tells the client whenever its requests make progress: while they arrive slowly, and when the service says so.
-async fn send_signs(signs: Signs, connection: &ConnectionHandle, service: &impl Service) -> Infallible {
+async fn send_progress_signs(
+    signs: ProgressSender,
+    connection: &ConnectionHandle,
+    service: &impl Service,
+) -> Infallible {
     loop {
         tokio::select! {
             biased;

@@ -62,15 +62,16 @@ impl ConnectionHandle {
 
     /// Resolves with the reason once [`ConnectionHandle::close`] has been called.
     pub async fn closing(&self) -> ConnectionError {
-        self.closed_as(|_| true).await
+        self.wait_for_close_reason(|_| true).await
     }
 
     /// Resolves when the connection is closed because it holds memory without progress.
     pub(crate) async fn stalled(&self) -> ConnectionError {
-        self.closed_as(|reason| reason == CloseReason::Stalled).await
+        self.wait_for_close_reason(|reason| reason == CloseReason::Stalled)
+            .await
     }
 
-    async fn closed_as(&self, awaited: impl Fn(CloseReason) -> bool) -> ConnectionError {
+    async fn wait_for_close_reason(&self, awaited: impl Fn(CloseReason) -> bool) -> ConnectionError {
         let mut closed = self.closed.subscribe();
         let reason = closed.wait_for(|closed| closed.is_some_and(&awaited)).await;
         match reason.as_deref() {

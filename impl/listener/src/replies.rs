@@ -19,7 +19,7 @@ use std::sync::Arc;
 use std::task::Poll;
 
 /// The capacity that an empty queue keeps, in replies. It is small, because many connections may be idle.
-const PLACES_KEPT: usize = 16;
+const EMPTY_QUEUE_CAPACITY: usize = 16;
 
 /// A reply in the queue. It holds its memory until it is sent.
 pub(super) struct QueuedReply {
@@ -90,8 +90,8 @@ impl Permits {
     }
 
     /// Returns a sender of signs of progress for this connection.
-    pub(super) fn signs(&self) -> Signs {
-        Signs(Arc::clone(&self.0))
+    pub(super) fn progress_sender(&self) -> ProgressSender {
+        ProgressSender(Arc::clone(&self.0))
     }
 
     /// Reserves a free slot for the reply to the request `id`.
@@ -113,9 +113,9 @@ impl Drop for Permits {
 }
 
 /// Sends signs of progress, if the client has asked for them.
-pub(super) struct Signs(Arc<Queue>);
+pub(super) struct ProgressSender(Arc<Queue>);
 
-impl Signs {
+impl ProgressSender {
     /// Sends a sign of progress, because the bytes of a request are arriving.
     pub(super) fn send(&self) {
         self.0.state.lock().sign();
@@ -202,7 +202,7 @@ impl State {
         if self.replies.is_empty() {
             // Clearing also makes the next reply use the first slot again, which is in the CPU cache.
             self.replies.clear();
-            self.replies.shrink_to(PLACES_KEPT);
+            self.replies.shrink_to(EMPTY_QUEUE_CAPACITY);
         }
         self.reader.wake();
         Some(reply)

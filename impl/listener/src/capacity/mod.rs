@@ -147,7 +147,7 @@ impl Places {
     }
 
     /// Takes a permit to send a last reply before closing a connection. `None` if too many are doing so.
-    pub(crate) fn leave(&self) -> Option<OwnedSemaphorePermit> {
+    pub(crate) fn last_reply_permit(&self) -> Option<OwnedSemaphorePermit> {
         Arc::clone(&self.leaving).try_acquire_owned().ok()
     }
 }
@@ -179,7 +179,7 @@ impl Capacity {
             places: Places::new(
                 Bound::Connections,
                 places,
-                (bounds::ARRIVING_MAX, bounds::LEAVING_MAX),
+                (bounds::ARRIVING_CONNECTIONS_MAX, bounds::LEAVING_CONNECTIONS_MAX),
                 bounds::PLACE_KEPT_FOR,
                 counters.clone(),
             ),
@@ -207,7 +207,9 @@ mod tests {
             panic!("there is a place");
         };
         working.keep();
-        let arriving: Vec<_> = (1..=bounds::ARRIVING_MAX as u8).map(connect).collect();
+        let arriving: Vec<_> = (1..=bounds::ARRIVING_CONNECTIONS_MAX as u8)
+            .map(connect)
+            .collect();
         let _places: Vec<_> = arriving.iter().map(|handle| places.enter(handle)).collect();
         let peer = connect(100);
         assert!(places.enter(&peer).is_none());

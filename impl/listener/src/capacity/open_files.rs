@@ -6,7 +6,7 @@
 use crate::bounds;
 
 /// The file descriptors reserved for the log, the store, the outgoing peer connections and the runtime.
-const RESERVED: usize = 192;
+const RESERVED_DESCRIPTORS: usize = 192;
 /// The limit that is assumed if the system does not say one.
 const ASSUMED_LIMIT: usize = 1024;
 /// The limit on open files never reduces the client slots below this number.
@@ -16,12 +16,16 @@ const CONNECTIONS_MIN: usize = 32;
 /// nodes on their behalf.
 pub(crate) fn connections_max(wanted: usize, outgoing: usize) -> usize {
     let limits = std::fs::read_to_string("/proc/self/limits").unwrap_or_default();
-    within(soft_limit(&limits).unwrap_or(ASSUMED_LIMIT), wanted, outgoing)
+    connections_within_limit(soft_limit(&limits).unwrap_or(ASSUMED_LIMIT), wanted, outgoing)
 }
 
 /// Like [`connections_max`], for a process that may open `limit` files.
-fn within(limit: usize, wanted: usize, outgoing: usize) -> usize {
-    let others = RESERVED + bounds::PEERS_MAX + bounds::ARRIVING_MAX + bounds::LEAVING_MAX + outgoing;
+fn connections_within_limit(limit: usize, wanted: usize, outgoing: usize) -> usize {
+    let others = RESERVED_DESCRIPTORS
+        + bounds::PEERS_MAX
+        + bounds::ARRIVING_CONNECTIONS_MAX
+        + bounds::LEAVING_CONNECTIONS_MAX
+        + outgoing;
     wanted.min(limit.saturating_sub(others).max(CONNECTIONS_MIN))
 }
 
@@ -39,13 +43,16 @@ mod tests {
 
     #[test]
     fn connections_leave_room_for_files_whatever_the_limit() {
-        let others = bounds::PEERS_MAX + bounds::ARRIVING_MAX + bounds::LEAVING_MAX + RESERVED;
+        let others = bounds::PEERS_MAX
+            + bounds::ARRIVING_CONNECTIONS_MAX
+            + bounds::LEAVING_CONNECTIONS_MAX
+            + RESERVED_DESCRIPTORS;
         for (limit, outgoing) in [(400, 0), (1024, 0), (1024, 500), (4096, 500)] {
-            let clients = within(limit, usize::MAX, outgoing);
+            let clients = connections_within_limit(limit, usize::MAX, outgoing);
             assert!(clients >= CONNECTIONS_MIN, "{limit}");
             assert_eq!(clients + others + outgoing, limit);
         }
-        assert_eq!(within(1 << 20, 1024, 0), 1024);
+        assert_eq!(connections_within_limit(1 << 20, 1024, 0), 1024);
     }
 
     #[test]

@@ -108,5 +108,5 @@ fn an_empty_queue_keeps_little_memory() {
     let (mut permits, mut replies) = queue_of(200, 0);
     (0..200).for_each(|id| permits.take(id).send(value(0), busy));
     while replies.try_next().is_some() {}
-    assert!(replies.0.state.lock().replies.capacity() <= PLACES_KEPT);
+    assert!(replies.0.state.lock().replies.capacity() <= EMPTY_QUEUE_CAPACITY);
 }
