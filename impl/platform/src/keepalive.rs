@@ -6,11 +6,11 @@ use std::time::Duration;
 use tokio::net::TcpStream;
 
 /// How long a connection is silent before the system sends the first keepalive probe.
-const IDLE: Duration = Duration::from_secs(20);
+const IDLE_BEFORE_PROBE: Duration = Duration::from_secs(20);
 /// How long the system waits for the answer to each probe.
-const INTERVAL: Duration = Duration::from_secs(10);
+const PROBE_INTERVAL: Duration = Duration::from_secs(10);
 /// How many probes may go unanswered.
-const RETRIES: u32 = 3;
+const UNANSWERED_PROBES_MAX: u32 = 3;
 /// How long bytes that were sent may stay unacknowledged.
 #[cfg(target_os = "linux")]
 const UNACKNOWLEDGED_MAX: Duration = Duration::from_secs(50);
@@ -18,9 +18,9 @@ const UNACKNOWLEDGED_MAX: Duration = Duration::from_secs(50);
 /// Makes the system close the connection within a minute after the other end has vanished.
 pub(crate) fn enable(stream: &TcpStream) {
     let keepalive = TcpKeepalive::new()
-        .with_time(IDLE)
-        .with_interval(INTERVAL)
-        .with_retries(RETRIES);
+        .with_time(IDLE_BEFORE_PROBE)
+        .with_interval(PROBE_INTERVAL)
+        .with_retries(UNANSWERED_PROBES_MAX);
     let socket = SockRef::from(stream);
     let enabled = socket.set_tcp_keepalive(&keepalive);
     #[cfg(target_os = "linux")]

@@ -134,15 +134,15 @@ pub fn enter<T>(platform: &'static dyn Platform, work: impl FnOnce() -> T) -> T 
 
 /// Runs `work` with the thread-local `place` set to `value`. Restores the old value, even after a panic.
 pub fn with_replaced<V: Copy, T>(place: &'static LocalKey<Cell<V>>, value: V, work: impl FnOnce() -> T) -> T {
-    struct Restore<V: Copy + 'static>(&'static LocalKey<Cell<V>>, V);
+    struct RestoreOnDrop<V: Copy + 'static>(&'static LocalKey<Cell<V>>, V);
 
-    impl<V: Copy> Drop for Restore<V> {
+    impl<V: Copy> Drop for RestoreOnDrop<V> {
         fn drop(&mut self) {
             self.0.set(self.1);
         }
     }
 
-    let _restore = Restore(place, place.replace(value));
+    let _restore = RestoreOnDrop(place, place.replace(value));
     work()
 }
 
@@ -162,12 +162,12 @@ pub fn unix_ms() -> u64 {
 
 /// The random number generator of this thread's platform.
 pub fn rng() -> impl Rng {
-    Random
+    PlatformRng
 }
 
-struct Random;
+struct PlatformRng;
 
-impl TryRng for Random {
+impl TryRng for PlatformRng {
     type Error = Infallible;
 
     fn try_next_u32(&mut self) -> Result<u32, Infallible> {

@@ -27,32 +27,35 @@ pub fn unused_addresses<const N: usize>() -> io::Result<[SocketAddr; N]> {
 }
 
 fn unused_address() -> io::Result<SocketAddr> {
-    static PORTS: Mutex<Ports> = Mutex::new(Ports::ALL);
+    static PORTS: Mutex<UnusedPorts> = Mutex::new(UnusedPorts::ALL);
     // A process id has at most 22 bits.
     let host = Ipv4Addr::from_bits(Ipv4Addr::new(127, 64, 0, 0).to_bits() + process::id());
     let host = UdpSocket::bind((host, 0)).map_or(Ipv4Addr::LOCALHOST, |_| host);
-    PORTS.lock().unwrap_or_else(PoisonError::into_inner).next_at(host)
+    PORTS
+        .lock()
+        .unwrap_or_else(PoisonError::into_inner)
+        .next_free_address(host)
 }
 
 /// The ports that a process has not used yet.
-struct Ports {
+struct UnusedPorts {
     left: Range<u16>,
     /// Sockets that claim blocks: a UDP socket at a block's first port tells other processes that it is
     /// taken.
     claims: Vec<UdpSocket>,
 }
 
-impl Ports {
+impl UnusedPorts {
     /// All usable ports. Linux chooses its ephemeral ports above this range.
-    const ALL: Ports = Ports {
+    const ALL: UnusedPorts = UnusedPorts {
         left: 10_240..32_768,
         claims: Vec::new(),
     };
 
-    fn next_at(&mut self, host: Ipv4Addr) -> io::Result<SocketAddr> {
+    fn next_free_address(&mut self, host: Ipv4Addr) -> io::Result<SocketAddr> {
         while let Some(port) = self.left.next() {
             if port.is_multiple_of(BLOCK) {
-                let Some(claim) = unless_in_use(UdpSocket::bind((host, port)))? else {
+                let Some(claim) = none_if_in_use(UdpSocket::bind((host, port)))? else {
                     self.left.start = port + BLOCK;
                     continue;
                 };
@@ -63,7 +66,7 @@ impl Ports {
             let probe = Socket::new(Domain::IPV4, Type::STREAM, None)?;
             let address = SocketAddr::from((host, port));
             probe.set_reuse_address(true)?;
-            if unless_in_use(probe.bind(&address.into()))?.is_some() {
+            if none_if_in_use(probe.bind(&address.into()))?.is_some() {
                 return Ok(address);
             }
         }
@@ -71,7 +74,7 @@ impl Ports {
     }
 }
 
-fn unless_in_use<T>(bound: io::Result<T>) -> io::Result<Option<T>> {
+fn none_if_in_use<T>(bound: io::Result<T>) -> io::Result<Option<T>> {
     match bound {
         Err(error) if error.kind() == io::ErrorKind::AddrInUse => Ok(None),
         bound => bound.map(Some),
@@ -86,21 +89,25 @@ mod tests {
 
     #[test]
     fn processes_that_share_a_host_get_different_ports() {
-        let mut processes = [Ports::ALL; 2];
-        let addresses = (0..600).map(|turn| processes[turn % 2].next_at(Ipv4Addr::LOCALHOST).unwrap());
+        let mut processes = [UnusedPorts::ALL; 2];
+        let addresses = (0..600).map(|turn| {
+            processes[turn % 2]
+                .next_free_address(Ipv4Addr::LOCALHOST)
+                .unwrap()
+        });
         assert_eq!(addresses.collect::<BTreeSet<_>>().len(), 600);
-        assert!(unless_in_use::<()>(Err(io::ErrorKind::AddrNotAvailable.into())).is_err());
+        assert!(none_if_in_use::<()>(Err(io::ErrorKind::AddrNotAvailable.into())).is_err());
     }
 
     #[test]
     fn a_port_at_which_somebody_listens_is_left_out() {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
         let taken = listener.local_addr().unwrap().port();
-        let mut ports = Ports {
+        let mut ports = UnusedPorts {
             left: taken..taken + 1,
-            ..Ports::ALL
+            ..UnusedPorts::ALL
         };
-        assert!(ports.next_at(Ipv4Addr::LOCALHOST).is_err());
+        assert!(ports.next_free_address(Ipv4Addr::LOCALHOST).is_err());
     }
 
     /// A child has every socket of its parent until its program starts.

@@ -1,6 +1,6 @@
 //! The operating system, real time and real randomness.
 
-use super::sending::Sending;
+use super::sending::DrainOnShutdown;
 use super::tcp::{BoxFuture, Duplex, ReadHalf, TcpListener, TcpStream, WriteHalf};
 use super::{DiskWork, Platform, Sizes, keepalive};
 use rand::Rng;
@@ -53,7 +53,7 @@ impl TcpStream for net::TcpStream {
 
     fn into_halves(self: Box<Self>) -> (ReadHalf, WriteHalf) {
         let (reader, stream) = self.into_split();
-        let writer = Sending {
+        let writer = DrainOnShutdown {
             stream,
             socket: AsRef::as_ref,
         };
@@ -61,7 +61,7 @@ impl TcpStream for net::TcpStream {
     }
 
     fn into_duplex(self: Box<Self>) -> Box<dyn Duplex> {
-        Box::new(Sending {
+        Box::new(DrainOnShutdown {
             stream: *self,
             socket: |stream| stream,
         })

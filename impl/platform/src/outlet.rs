@@ -7,27 +7,27 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use std::{fmt, thread};
 
-type Write = Box<dyn FnMut(&[u8]) + Send>;
+type WriteFn = Box<dyn FnMut(&[u8]) + Send>;
 
 /// A bounded queue of output, and a thread that writes it. On a platform without threads, the queue is
 /// written by the next push that finds the output unblocked.
 pub struct Outlet {
     writer: Writer,
-    waiting: Arc<Waiting>,
+    waiting: Arc<QueuedBytes>,
     bytes_max: usize,
 }
 
 enum Writer {
     Thread(Sender<Vec<u8>>),
     /// No thread: holds the write function, and the parts that wait for it.
-    Here(Mutex<(Write, Vec<Vec<u8>>)>),
+    Here(Mutex<(WriteFn, Vec<Vec<u8>>)>),
 }
 
 /// How many bytes are not written yet.
 #[derive(Default)]
-struct Waiting(Mutex<usize>, Condvar);
+struct QueuedBytes(Mutex<usize>, Condvar);
 
-impl Waiting {
+impl QueuedBytes {
     fn bytes(&self) -> MutexGuard<'_, usize> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -40,7 +40,7 @@ impl Outlet {
         bytes_max: usize,
         mut write: impl FnMut(&[u8]) + Send + 'static,
     ) -> std::io::Result<Outlet> {
-        let waiting = Arc::<Waiting>::default();
+        let waiting = Arc::<QueuedBytes>::default();
         let writer = if current().has_threads() {
             let (sender, parts) = channel::<Vec<u8>>();
             let waiting = Arc::clone(&waiting);
@@ -95,7 +95,7 @@ impl Outlet {
     pub fn drain(&self, within: Duration) {
         // A simulated process writes all of its output before it ends.
         enter(&Os, || self.write_here());
-        let Waiting(_, written) = &*self.waiting;
+        let QueuedBytes(_, written) = &*self.waiting;
         drop(written.wait_timeout_while(self.waiting.bytes(), within, |bytes| *bytes > 0));
     }
 }

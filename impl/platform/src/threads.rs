@@ -81,10 +81,10 @@ impl<T> Drop for Begun<T> {
 /// A task that blocks, and so has a thread of its own. Dropping this handle stops the task the next time that
 /// it has to wait, and blocks until then.
 #[derive(Debug)]
-pub struct BackgroundTask(Place);
+pub struct BackgroundTask(TaskRunner);
 
 #[derive(Debug)]
-enum Place {
+enum TaskRunner {
     Thread {
         stop: Arc<Notify>,
         _thread: Begun<()>,
@@ -97,7 +97,9 @@ impl BackgroundTask {
     /// Starts `task` in the background. Fails only if the system has no thread left.
     pub fn spawn(name: &str, task: impl Future<Output = ()> + Send + 'static) -> io::Result<BackgroundTask> {
         if !current().has_threads() {
-            return Ok(BackgroundTask(Place::Task(tokio::spawn(task).abort_handle())));
+            return Ok(BackgroundTask(TaskRunner::Task(
+                tokio::spawn(task).abort_handle(),
+            )));
         }
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_time()
@@ -114,15 +116,15 @@ impl BackgroundTask {
             }));
         };
         let _thread = begin(name, run)?;
-        Ok(BackgroundTask(Place::Thread { stop, _thread }))
+        Ok(BackgroundTask(TaskRunner::Thread { stop, _thread }))
     }
 }
 
 impl Drop for BackgroundTask {
     fn drop(&mut self) {
         match &self.0 {
-            Place::Thread { stop, .. } => stop.notify_one(),
-            Place::Task(task) => task.abort(),
+            TaskRunner::Thread { stop, .. } => stop.notify_one(),
+            TaskRunner::Task(task) => task.abort(),
         }
     }
 }

@@ -23,14 +23,15 @@ pub async fn timeout<F: Future>(within: Duration, mut future: Pin<&mut F>) -> Re
 /// another branch wakes the task.
 pub async fn seldom<F: Future>(future: F) -> F::Output {
     let mut future = pin!(future);
-    let mut last: Option<Arc<Wakeup>> = None;
+    let mut last: Option<Arc<RecordingWaker>> = None;
     poll_fn(|context| {
-        let sleeps =
-            |last: &Arc<Wakeup>| !last.is_due.load(Ordering::Acquire) && last.task.will_wake(context.waker());
+        let sleeps = |last: &Arc<RecordingWaker>| {
+            !last.is_due.load(Ordering::Acquire) && last.task.will_wake(context.waker())
+        };
         if last.as_ref().is_some_and(sleeps) {
             return Poll::Pending;
         }
-        let wakeup = last.insert(Arc::new(Wakeup {
+        let wakeup = last.insert(Arc::new(RecordingWaker {
             is_due: AtomicBool::new(false),
             task: context.waker().clone(),
         }));
@@ -60,12 +61,12 @@ pub async fn serve_until<T>(
 }
 
 /// A waker that wakes a task, and records that it has done so.
-struct Wakeup {
+struct RecordingWaker {
     is_due: AtomicBool,
     task: Waker,
 }
 
-impl Wake for Wakeup {
+impl Wake for RecordingWaker {
     fn wake(self: Arc<Self>) {
         self.is_due.store(true, Ordering::Release);
         self.task.wake_by_ref();
@@ -109,9 +110,9 @@ mod tests {
         assert!(timeout(within, pin!(sleep(within * 2))).await.is_err());
     }
 
-    fn wakeup() -> Arc<Wakeup> {
+    fn wakeup() -> Arc<RecordingWaker> {
         let (is_due, task) = (AtomicBool::new(false), Waker::noop().clone());
-        Arc::new(Wakeup { is_due, task })
+        Arc::new(RecordingWaker { is_due, task })
     }
 
     #[test]
