@@ -15,7 +15,7 @@ use serde::de::DeserializeOwned;
 pub const VALUE_BYTES_MAX: usize = 8 << 20;
 
 /// The room that is reserved before encoding. Most values fit, so the buffer need not grow for each field.
-const USUAL_BYTES_MAX: usize = 512;
+const INITIAL_BUFFER_BYTES: usize = 512;
 
 /// Why bytes cannot be decoded. They come from a defective peer or client, or from a damaged file: refuse
 /// them.
@@ -38,7 +38,7 @@ pub fn encode<T: Serialize>(value: &T) -> Vec<u8> {
 
 /// Appends the encoding of a value to `buffer`.
 pub fn encode_into<T: Serialize>(buffer: &mut Vec<u8>, value: &T) {
-    buffer.reserve(USUAL_BYTES_MAX);
+    buffer.reserve(INITIAL_BUFFER_BYTES);
     bincode::serde::encode_into_std_write(value, buffer, bincode::config::standard())
         .expect("every value of our types has an encoding");
 }
