@@ -112,14 +112,14 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
 
     /// The reason to refuse a write at `level` now, if there is one. `accepted` writes of its batch precede
     /// it.
-    pub(crate) fn refusal(&self, level: AckLevel, accepted: usize) -> Option<Refusal> {
+    pub(crate) fn write_refusal(&self, level: AckLevel, accepted: usize) -> Option<Refusal> {
         let refusal = self.check_serving().err();
-        refusal.or_else(|| self.overload(level, accepted))
+        refusal.or_else(|| self.overload_refusal(level, accepted))
     }
 
     /// The reason why a serving leader refuses one more write at `level`, if there is one. `accepted` writes
     /// of the same batch precede it.
-    pub(crate) fn overload(&self, level: AckLevel, accepted: usize) -> Option<Refusal> {
+    pub(crate) fn overload_refusal(&self, level: AckLevel, accepted: usize) -> Option<Refusal> {
         if let Role::Leader(Leadership {
             transfer: Some(transfer),
             ..
@@ -157,7 +157,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         level: AckLevel,
         before: usize,
     ) -> Option<Entry> {
-        if let Some(refusal) = self.refusal(level, before) {
+        if let Some(refusal) = self.write_refusal(level, before) {
             self.reply(request, refusal);
             return None;
         }

@@ -89,14 +89,14 @@ impl<L: Log, S: Store> Node<L, S> {
             Message::Dismissed { at, .. } if at.index <= self.commit && !self.holds(*at) => {
                 Err(Violation::ContradictsCommitted(at.index))
             }
-            Message::Dismissed { at, .. } => in_range(at.index),
+            Message::Dismissed { at, .. } => check_index_range(at.index),
             Message::Promised { claim, last, .. } | Message::PromisedAmong { claim, last, .. }
                 if claim.epoch.max(last.epoch) > epoch =>
             {
                 Err(Violation::EpochOutOfRange(claim.epoch.max(last.epoch)))
             }
             Message::Promised { claim, last, .. } | Message::PromisedAmong { claim, last, .. } => {
-                in_range(claim.durable.index.max(last.index))
+                check_index_range(claim.durable.index.max(last.index))
             }
             // A candidate has entered a later epoch than that of any of its entries. A pre-vote enters none.
             Message::RequestVote { last, .. } if last.epoch >= epoch => {
@@ -105,16 +105,18 @@ impl<L: Log, S: Store> Node<L, S> {
             Message::PreVote { last, .. } if last.epoch > epoch => {
                 Err(Violation::EpochOutOfRange(last.epoch))
             }
-            Message::RequestVote { last, .. } | Message::PreVote { last, .. } => in_range(last.index),
+            Message::RequestVote { last, .. } | Message::PreVote { last, .. } => {
+                check_index_range(last.index)
+            }
             Message::Append {
                 prev,
                 commit,
                 entries,
                 ..
             } => {
-                in_range(prev.index)?;
-                in_range(*commit)?;
-                let last = consecutive(*prev, entries.iter().map(|entry| entry.id))?;
+                check_index_range(prev.index)?;
+                check_index_range(*commit)?;
+                let last = check_consecutive_ids(*prev, entries.iter().map(|entry| entry.id))?;
                 if last.epoch > epoch {
                     return Err(Violation::NotConsecutive(last));
                 }
@@ -141,7 +143,7 @@ impl<L: Log, S: Store> Node<L, S> {
                 if !snapshot.epoch_history.is_valid() || last == EntryId::ZERO || has_later_group {
                     return Err(Violation::InvalidEpochHistory(last));
                 }
-                in_range(last.index)?;
+                check_index_range(last.index)?;
                 if last.epoch > epoch {
                     return Err(Violation::EpochOutOfRange(last.epoch));
                 }
@@ -165,7 +167,7 @@ impl<L: Log, S: Store> Node<L, S> {
                 if epoch == self.epoch() && self.leads() && *index > self.log.last().index {
                     return Err(Violation::NeverSent(*index));
                 }
-                in_range(*index)
+                check_index_range(*index)
             }
         }
     }
@@ -196,7 +198,7 @@ impl<L: Log, S: Store> Node<L, S> {
     }
 }
 
-fn in_range(index: Index) -> Result<(), Violation> {
+fn check_index_range(index: Index) -> Result<(), Violation> {
     if index > Index::LIMIT {
         Err(Violation::IndexOutOfRange(index))
     } else {
@@ -205,7 +207,7 @@ fn in_range(index: Index) -> Result<(), Violation> {
 }
 
 /// Checks that `ids` follow `prev` without a gap, and that their epochs never decrease. Returns the last id.
-fn consecutive(prev: EntryId, ids: impl Iterator<Item = EntryId>) -> Result<EntryId, Violation> {
+fn check_consecutive_ids(prev: EntryId, ids: impl Iterator<Item = EntryId>) -> Result<EntryId, Violation> {
     let mut last = prev;
     for id in ids {
         if id.index != last.index.next() || id.epoch < last.epoch || id.epoch == Epoch::ZERO {

@@ -1,9 +1,9 @@
 //! Recovery from the disk after a restart. The model and the server replay records with this same code.
 
-use crate::durability::checkpoint::Beginning;
-use crate::durability::quarantine::{missing_in, quarantine, truncated_after};
-use crate::moves::removal::{empty_log, empty_store};
-use crate::rebuild::promotion::promotion;
+use crate::durability::checkpoint::RecoveryStart;
+use crate::durability::quarantine::{entries_lost_by_snapshot, entries_lost_by_truncation, quarantine};
+use crate::moves::removal::{clear_log, clear_store};
+use crate::rebuild::promotion::promotion_index;
 use crate::rebuild::rollback_check::RollbackCheck;
 use crate::sync_queue::SyncQueue;
 use crate::{
@@ -19,7 +19,7 @@ pub struct Recovery<L> {
     pub(crate) hard: HardState,
     pub(crate) log: L,
     pub(crate) staged: Option<Snapshot>,
-    pub(crate) beginning: Beginning,
+    pub(crate) beginning: RecoveryStart,
     pub(crate) keeps_quarantine: bool,
     pub(crate) quarantined: BTreeMap<EntryId, Payload>,
 }
@@ -31,7 +31,7 @@ impl<L: Log> Recovery<L> {
             hard: HardState::default(),
             log,
             staged: None,
-            beginning: Beginning::Complete,
+            beginning: RecoveryStart::Complete,
             keeps_quarantine: quarantine,
             quarantined: BTreeMap::new(),
         }
@@ -60,14 +60,14 @@ impl<L: Log> Recovery<L> {
             && snapshot.last() == EntryId::ZERO
             && !hard.membership.is_voter()
         {
-            empty_log(&mut self.log, snapshot.epoch_history.clone());
-            (self.hard, self.staged, self.beginning) = (hard, None, Beginning::Complete);
+            clear_log(&mut self.log, snapshot.epoch_history.clone());
+            (self.hard, self.staged, self.beginning) = (hard, None, RecoveryStart::Complete);
             return Ok(());
         }
         // After a purge, ordinary records are skipped until a checkpoint, which repeats their result. An
         // ordinary record inside a checkpoint shows that a crash has cut that checkpoint off.
-        if self.beginning != Beginning::Complete {
-            self.beginning = Beginning::Purged;
+        if self.beginning != RecoveryStart::Complete {
+            self.beginning = RecoveryStart::Purged;
             return Ok(());
         }
         if let Some(hard) = record.hard {
@@ -91,7 +91,7 @@ impl<L: Log> Recovery<L> {
             return Err(RecoverError::Gap { last, after });
         }
         if tail.after < last.index {
-            self.quarantine_truncated(truncated_after(&self.log, tail.after));
+            self.quarantine_truncated(entries_lost_by_truncation(&self.log, tail.after));
             self.log.truncate_after(tail.after);
         }
         for entry in tail.entries.iter() {
@@ -131,7 +131,7 @@ impl<L: Log> Recovery<L> {
         if compacted.epoch > self.hard.epoch {
             return Err(RecoverError::EpochOrder(self.hard));
         }
-        self.quarantine_truncated(missing_in(&snapshot.epoch_history, &self.log));
+        self.quarantine_truncated(entries_lost_by_snapshot(&snapshot.epoch_history, &self.log));
         self.log.rebase(snapshot.epoch_history.clone());
         self.staged = Some(snapshot);
         Ok(())
@@ -147,7 +147,7 @@ impl<L: Log> Recovery<L> {
     /// Checks that a store that has applied the entries up to `applied` belongs to these records. The store
     /// may lack entries that the log has dropped, if a record holds a snapshot of them.
     pub fn agrees_with(&self, applied: EntryId) -> Result<(), RecoverError> {
-        if self.beginning != Beginning::Complete {
+        if self.beginning != RecoveryStart::Complete {
             return Err(RecoverError::NoCheckpoint);
         }
         let compacted = self.log.compacted();
@@ -199,7 +199,7 @@ impl<L: Log> Recovery<L> {
     ) -> Result<Node<L, S>, RecoverError> {
         self.check_store(&store)?;
         if self.was_removed() {
-            empty_store(&mut store);
+            clear_store(&mut store);
         }
         if let Some(data) = self.snapshot_to_install(store.applied()) {
             store.install(self.log.compacted(), data);
@@ -215,7 +215,7 @@ impl<L: Log> Recovery<L> {
         let membership = match self.hard.membership {
             Membership::Learner { rebuild_id }
                 if !asks
-                    && promotion(&self.log, rebuild_id, Index::ZERO)
+                    && promotion_index(&self.log, rebuild_id, Index::ZERO)
                         .is_some_and(|index| index <= applied) =>
             {
                 Membership::Rebuilt { rebuild_id }

@@ -25,7 +25,7 @@ impl Moves {
     pub(crate) fn read(&mut self, log: &impl Log) {
         let compacted = log.compacted().index;
         let last = log.last().index;
-        self.rebased(&log.epoch_history(compacted));
+        self.reset_to_base(&log.epoch_history(compacted));
         if last > compacted {
             let entries = (compacted.next().0..=last.0).filter_map(|index| log.entry(Index(index)));
             self.appended(compacted, entries);
@@ -33,7 +33,7 @@ impl Moves {
     }
 
     /// Notes that the whole log was replaced by one that begins after `base`.
-    pub(crate) fn rebased(&mut self, base: &EpochHistory) {
+    pub(crate) fn reset_to_base(&mut self, base: &EpochHistory) {
         self.groups = Vec::from_iter(base.group().cloned());
     }
 
@@ -74,15 +74,15 @@ impl<L, S> Node<L, S> {
     /// The members, according to the replica's log. A learner may be wrong about them, because its log may
     /// not have the latest group yet.
     pub fn members(&self) -> Members {
-        self.members_by(self.group())
+        self.members_or_initial(self.group())
     }
 
     /// The members, according to the part of the log that the replica knows to be committed.
     pub fn committed_members(&self) -> Members {
-        self.members_by(self.committed_group())
+        self.members_or_initial(self.committed_group())
     }
 
-    fn members_by(&self, group: Option<&Group>) -> Members {
+    fn members_or_initial(&self, group: Option<&Group>) -> Members {
         let [first, second] = self.config.peers;
         group.map_or_else(|| Members::new([self.id(), first, second]), |group| group.members)
     }
@@ -134,7 +134,7 @@ impl<L: Log, S> Node<L, S> {
 
     /// The epoch history up to `to`, with the group that is in force there. This is all that remains of those
     /// entries after a compaction.
-    pub(crate) fn base_at(&self, to: Index) -> EpochHistory {
+    pub(crate) fn history_with_group(&self, to: Index) -> EpochHistory {
         let group = self.moves.group_at(to).cloned();
         self.log.epoch_history(to).with_group(group)
     }

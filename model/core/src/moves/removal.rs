@@ -25,13 +25,13 @@ fn empty_base(group: Option<Group>) -> Base {
 }
 
 /// Empties a log, which then begins with `base`.
-pub(crate) fn empty_log(log: &mut impl Log, base: EpochHistory) {
+pub(crate) fn clear_log(log: &mut impl Log, base: EpochHistory) {
     log.truncate_after(log.compacted().index);
     log.rebase(base);
 }
 
 /// Removes all data from a store, if it has any.
-pub(crate) fn empty_store(store: &mut impl Store) {
+pub(crate) fn clear_store(store: &mut impl Store) {
     if store.applied() != EntryId::ZERO {
         store.install(EntryId::ZERO, &SnapshotData::Inline(Box::default()));
     }
@@ -126,14 +126,14 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
 
     /// Deletes the data once the record of the removal is synced. Before that, a crash brings back a log that
     /// needs the store.
-    pub(crate) fn finish_emptying(&mut self) {
+    pub(crate) fn finish_removal(&mut self) {
         let node = &mut *self.node;
         let is_synced = node.records_in_flight() == 0;
         if let Some(group) = node.moves.emptying.take_if(|_| is_synced) {
             let base = EpochHistory::default().with_group(Some(group));
-            node.moves.rebased(&base);
-            empty_log(&mut node.log, base);
-            empty_store(&mut node.store);
+            node.moves.reset_to_base(&base);
+            clear_log(&mut node.log, base);
+            clear_store(&mut node.store);
             (node.commit, node.staged) = (Index::ZERO, None);
             node.sync_queue = SyncQueue::default();
         }

@@ -83,7 +83,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
 
     /// The joining replica of a move, as long as this leader must not send it entries: see
     /// [`Rules::feeds_joining_replica`].
-    pub(crate) fn waiting_to_join(&self) -> Option<NodeId> {
+    pub(crate) fn paused_joining_replica(&self) -> Option<NodeId> {
         let joining = self
             .node
             .group()?
@@ -118,7 +118,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         }
         let note = note.or_else(|| self.node.group().map(|group| group.note.clone()));
         let note = note.unwrap_or_default();
-        self.append_own(Payload::Group(Group { at, members, note }.into()));
+        self.append_own_entry(Payload::Group(Group { at, members, note }.into()));
         self.replicate_to_all();
     }
 }

@@ -24,7 +24,7 @@ pub fn level_status<L: Log, S: Store>(node: &Node<L, S>, at: EntryId, level: Ack
     if !node.holds(at) {
         return Reply::NotYet { at, copies: 0 };
     }
-    let copies = levels.copies_of(at.index);
+    let copies = levels.durable_copy_count(at.index);
     if at.index <= levels.reached_to(level) {
         Reply::Written {
             at,

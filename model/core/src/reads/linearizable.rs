@@ -122,7 +122,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         if self.node.progress_of(from).is_none() {
             return self.rules.reached(Branch::ConfirmationLate);
         }
-        self.heard(from);
+        self.record_follower_contact(from);
         if !self.leadership().reads.waiting.is_empty() {
             let progress = self.progress(from);
             progress.confirmed_round = progress.confirmed_round.max(round);

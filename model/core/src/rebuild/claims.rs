@@ -9,7 +9,7 @@ use crate::{EntryId, Index, Legacy, Log, Message, Node, NodeId, PeerClaim, Rules
 
 impl<L: Log, S> Node<L, S> {
     /// If this replica leads: the last entry that it counts as being on the disk of `peer`, if there is one.
-    fn counted_copy(&self, peer: NodeId) -> Option<EntryId> {
+    fn last_matched_entry(&self, peer: NodeId) -> Option<EntryId> {
         let matched = self.progress_of(peer)?.matched;
         let epoch = self.log.epoch_at(matched)?;
         (matched > Index::ZERO).then(|| EntryId::new(epoch, matched))
@@ -25,7 +25,7 @@ impl<L: Log, S> Node<L, S> {
     /// entries, and then the epoch of the peer's question would have deposed this leader.
     pub fn answer_to(&self, peer: NodeId) -> PeerClaim {
         let mut claim = self.claim_of(peer);
-        if let Some(durable) = self.counted_copy(peer) {
+        if let Some(durable) = self.last_matched_entry(peer) {
             claim.durable = claim.durable.max(durable);
         }
         claim
@@ -64,7 +64,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// The highest index up to `durable` that no later leader can replace, given that `peer` has the entry,
     /// too. An entry is irreplaceable if it is committed, or if it is of this epoch and the two replicas are
     /// a quorum (Raft §5.4.2).
-    fn irreplaceable(&self, peer: NodeId, durable: Index) -> Index {
+    fn last_irreplaceable_index(&self, peer: NodeId, durable: Index) -> Index {
         let node = &*self.node;
         let is_of_this_epoch = node.log.epoch_at(durable) == Some(node.epoch());
         let are_quorum = || {
@@ -82,7 +82,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// entries that they have acknowledged are now irreplaceable.
     pub(crate) fn record_committed_copies(&mut self) {
         for peer in self.node.peers() {
-            if let Some(matched) = self.node.counted_copy(peer) {
+            if let Some(matched) = self.node.last_matched_entry(peer) {
                 self.record_claim(peer, false, matched.index);
             }
         }
@@ -91,7 +91,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// Records what a peer claims in the present epoch: a vote, or that its disk has what is in this log up
     /// to `durable`.
     pub(crate) fn record_claim(&mut self, peer: NodeId, voted: bool, durable: Index) {
-        let durable = self.irreplaceable(peer, durable);
+        let durable = self.last_irreplaceable_index(peer, durable);
         if let Some(of) = self.node.log.epoch_at(durable)
             && self.node.config.limits.recall_attempts > 0
         {

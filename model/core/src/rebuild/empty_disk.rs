@@ -62,7 +62,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             // A removed peer has an empty log, too, but it knows of a group.
             Message::Promised { epoch, last, .. } | Message::PromisedAmong { epoch, last, .. } => {
                 self.enter_epoch(epoch);
-                self.has_forgotten(last);
+                self.on_forgotten_claim(last);
             }
             // The replica has gone on without this peer, and its timer does not repeat the question any more.
             _ if !self.node.checks_rollback() => self.on_connected(from),
@@ -74,20 +74,20 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         if let Some(check) = &mut self.node.rollback_check {
             check.hard.epoch = check.hard.epoch.max(epoch);
         }
-        self.answered(from, EntryId::ZERO, None);
-        self.begin_if_new();
+        self.record_rollback_answer(from, EntryId::ZERO, None);
+        self.enter_reported_epoch_if_new();
         self.end_rollback_check();
     }
 
     /// Makes a new replica a learner, because its node knows that the cluster had begun without this disk.
-    pub(crate) fn on_begun(&mut self) {
+    pub(crate) fn on_cluster_begun(&mut self) {
         if self.node.is_new() && !self.rules.has_legacy(Legacy::TrustsEmptyDisk) {
-            self.has_forgotten(EntryId::ZERO);
+            self.on_forgotten_claim(EntryId::ZERO);
         }
     }
 
     /// Once a new replica stops waiting, enters the latest epoch that a peer has reported.
-    pub(crate) fn begin_if_new(&mut self) {
+    pub(crate) fn enter_reported_epoch_if_new(&mut self) {
         let begins = match self.node.rollback_check_phase() {
             Phase::Waits { missing: 0, is_new } | Phase::GoesOn { is_new } => {
                 is_new && !self.rules.has_legacy(Legacy::TrustsEmptyDisk)
@@ -101,7 +101,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         {
             check.hard.vote = vote;
             self.node.hard = check.hard;
-            self.persist_hard();
+            self.persist_hard_state();
         }
     }
 }

@@ -66,7 +66,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// repeats its questions. A learner waits for a leader, however long that takes.
     pub(crate) fn on_timeout_without_vote(&mut self) {
         if !self.has_checked_rollback() {
-            return self.ask_again();
+            return self.repeat_rollback_questions();
         }
         self.rules.reached(Branch::LearnerWaits);
         let leader = self.node.leader();
@@ -81,7 +81,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         if has_campaigned && self.node.members().contains(self.node.id()) || may_be_removed {
             self.send_pre_votes(leader);
         }
-        self.arm(Timer::Election);
+        self.arm_timer(Timer::Election);
     }
 
     /// Makes the replica a learner, under a new rebuild id. The replica keeps its log: leaders wrote those
@@ -90,7 +90,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     pub(crate) fn begin_rebuild(&mut self, last_of_peer: EntryId) {
         self.follow(None);
         // Held votes and acknowledgements are claims from before the rebuild.
-        self.node.sync_queue.forget_held();
+        self.node.sync_queue.drop_held_effects();
         let unused = self.node.rebuild.next_id;
         let id = self.rules.rebuild_id(unused, self.node.id_by_logs(last_of_peer));
         // Skip the id 0, which stands for no rebuild.
@@ -98,7 +98,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         self.node.hard.membership = Membership::Learner {
             rebuild_id: id.max(1),
         };
-        self.persist_hard();
+        self.persist_hard_state();
         self.node.rollback_check = None;
     }
 }

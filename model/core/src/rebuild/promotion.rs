@@ -21,7 +21,7 @@ pub fn rebuild(rebuild_id: u64) -> Record {
 }
 
 /// The first entry after `after` that promotes the learner of this rebuild.
-pub(crate) fn promotion(log: &impl Log, rebuild_id: u64, after: Index) -> Option<Index> {
+pub(crate) fn promotion_index(log: &impl Log, rebuild_id: u64, after: Index) -> Option<Index> {
     let after = after.max(log.compacted().index);
     let promotes = |index: &Index| {
         let entry = log.entry(*index);
@@ -39,7 +39,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         self.node.commit = known.max(commit);
         if let Membership::Learner { rebuild_id } = self.node.membership()
             && self.has_checked_rollback()
-            && let Some(promoted_at) = promotion(&self.node.log, rebuild_id, known)
+            && let Some(promoted_at) = promotion_index(&self.node.log, rebuild_id, known)
             && self.rules.promotes(promoted_at, self.node.commit)
         {
             self.rules.reached(Branch::LearnerPromoted);
@@ -47,7 +47,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             // The replica may have voted in this epoch before it was rebuilt. Record a vote, so that it
             // cannot vote again in this epoch.
             self.node.hard.vote = self.node.hard.vote.or(self.node.leader());
-            self.persist_hard();
+            self.persist_hard_state();
         }
     }
 
@@ -92,7 +92,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         } else if !progress.is_learner() || !progress.was_sent_snapshot || progress.promoted_at > skipped {
             return self.rules.reached(Branch::LearnerKnown);
         }
-        let promoted_at = self.append_own(Payload::Promote { rebuild_id });
+        let promoted_at = self.append_own_entry(Payload::Promote { rebuild_id });
         self.progress(peer).promoted_at = promoted_at;
     }
 }

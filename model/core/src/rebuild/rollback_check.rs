@@ -217,17 +217,17 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     }
 
     /// Repeats the unanswered questions after an election timeout.
-    pub(crate) fn ask_again(&mut self) {
+    pub(crate) fn repeat_rollback_questions(&mut self) {
         self.rules.reached(Branch::AskedAgain);
         let counts = self.node.waits_out(self.rules);
         if let Some(check) = &mut self.node.rollback_check {
             check.attempts = check.attempts.saturating_add(counts.into());
         }
-        self.begin_if_new();
+        self.enter_reported_epoch_if_new();
         for peer in Vec::from_iter(self.node.unanswered()) {
             self.on_connected(peer);
         }
-        self.arm(Timer::Election);
+        self.arm_timer(Timer::Election);
     }
 
     /// Tells a restarted peer what it had promised. A learner does not answer, except that a removed replica
@@ -277,13 +277,13 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         // A learner always begins another rebuild, because it may have lost claims that this peer does not
         // know of.
         if !node.membership().is_voter() || !has_kept {
-            return self.has_forgotten(last);
+            return self.on_forgotten_claim(last);
         }
-        self.answered(from, last, members);
+        self.record_rollback_answer(from, last, members);
         self.end_rollback_check();
     }
 
-    pub(super) fn answered(&mut self, peer: NodeId, last: EntryId, members: Option<Members>) {
+    pub(super) fn record_rollback_answer(&mut self, peer: NodeId, last: EntryId, members: Option<Members>) {
         if let Some(check) = &mut self.node.rollback_check {
             check.is_missing.insert(peer, false);
             if members.is_none_or(|members| members.contains(peer)) {
@@ -302,7 +302,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
 
     /// Begins a rebuild, because the replica's disk lacks, or may lack, something that the replica has
     /// claimed.
-    pub(super) fn has_forgotten(&mut self, last_of_peer: EntryId) {
+    pub(super) fn on_forgotten_claim(&mut self, last_of_peer: EntryId) {
         self.rules.reached(Branch::PromiseForgotten);
         self.begin_rebuild(last_of_peer);
     }

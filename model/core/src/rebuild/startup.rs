@@ -150,7 +150,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             StartFact::Join { .. } => {}
             StartFact::Seed(random) => self.node.rebuild.next_id = Some(random),
             StartFact::NameVotes => self.node.rebuild.names_votes = true,
-            StartFact::Begun => self.on_begun(),
+            StartFact::Begun => self.on_cluster_begun(),
             StartFact::BootstrapMember => self.on_bootstrap_member(),
             StartFact::Successor => self.on_successor(),
             StartFact::FirstEpoch(epoch) => self.node.rebuild.first_epoch = epoch,
@@ -167,7 +167,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// voter.
     fn on_successor(&mut self) {
         if self.node.membership() == Membership::Original {
-            self.has_forgotten(EntryId::ZERO);
+            self.on_forgotten_claim(EntryId::ZERO);
         }
     }
 }

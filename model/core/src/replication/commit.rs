@@ -12,7 +12,7 @@ use crate::{
 
 /// What a leader knows about the copies of its entries.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Levels {
+pub(crate) struct ReplicationLevels {
     /// How far the leader's log is durable on one replica, on two, and on all three.
     copies: [Index; REPLICAS],
     commit: Index,
@@ -20,7 +20,7 @@ pub(crate) struct Levels {
     acknowledged: Index,
 }
 
-impl Levels {
+impl ReplicationLevels {
     /// The last index that has reached `level`.
     pub(crate) fn reached_to(&self, level: AckLevel) -> Index {
         match level {
@@ -33,14 +33,14 @@ impl Levels {
 
     /// The outcome to report for a waiting write, once it is known and the write has reached its level. A
     /// write that changed nothing need not reach its level: it is applied, so its outcome is final.
-    pub(crate) fn outcome_of(&self, write: &PendingWrite) -> Option<Outcome> {
+    pub(crate) fn reportable_outcome(&self, write: &PendingWrite) -> Option<Outcome> {
         let is_reached = || write.index <= self.reached_to(write.level);
         write.outcome.filter(|outcome| !outcome.is_done() || is_reached())
     }
 
     /// On how many replicas the entry at `index` is known to be durable. A new leader does not know its
     /// followers' logs yet, but it knows that a committed entry is on a quorum.
-    pub(crate) fn copies_of(&self, index: Index) -> u8 {
+    pub(crate) fn durable_copy_count(&self, index: Index) -> u8 {
         let counted = self.copies.iter().filter(|copy| **copy >= index).count();
         let committed = if index <= self.commit { QUORUM } else { 0 };
         counted.max(committed) as u8
@@ -49,7 +49,7 @@ impl Levels {
 
 impl<L: Log, S: Store> Node<L, S> {
     /// How far the log has reached each level; `None` if this replica does not lead.
-    pub(crate) fn levels(&self) -> Option<Levels> {
+    pub(crate) fn levels(&self) -> Option<ReplicationLevels> {
         self.leadership()?;
         let mut copies = self.copies(self.members());
         // While the last entry of a move is uncommitted, another leader may replace it: an undo by a finish,
@@ -69,7 +69,7 @@ impl<L: Log, S: Store> Node<L, S> {
         // acknowledged. Redis does this with `min-replicas-to-write`: it refuses writes once its replicas
         // lag.
         let bound = commit.plus(self.config.limits.leader_acks_max as usize);
-        Some(Levels {
+        Some(ReplicationLevels {
             copies,
             commit,
             acknowledged: durable.min(bound),
@@ -111,7 +111,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
         let epoch = self.node.log.epoch_at(reached).expect("copies are of the log");
         if reached > self.node.commit && self.rules.may_commit(epoch, self.node.epoch()) {
             self.rules.reached(Branch::Committed);
-            let waiting = self.waiting_to_join();
+            let waiting = self.paused_joining_replica();
             self.node.commit = reached;
             self.record_committed_copies();
             if let Some(joining) = waiting {
@@ -133,7 +133,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             unreachable!("only a leader answers writes")
         };
         leadership.pending.retain(|write| {
-            let Some(outcome) = levels.outcome_of(write) else {
+            let Some(outcome) = levels.reportable_outcome(write) else {
                 return true;
             };
             let PendingWrite { request, index, .. } = *write;
@@ -141,7 +141,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
             let epoch = log.epoch_at(index).expect("a pending write is in the log");
             let reply = Reply::Written {
                 at: EntryId::new(epoch, index),
-                copies: levels.copies_of(index),
+                copies: levels.durable_copy_count(index),
                 outcome,
             };
             effects.push(Effect::Reply { request, reply });

@@ -33,7 +33,7 @@ struct Stored {
 
 impl From<EpochHistory> for Stored {
     fn from(EpochHistory { mut runs, group }: EpochHistory) -> Stored {
-        let words = group.iter().flat_map(|group| group.to_words());
+        let words = group.iter().flat_map(|group| group.to_u64s());
         runs.extend(words.map(|word| Run {
             epoch: Epoch::ZERO,
             last: Index(word),
@@ -48,7 +48,7 @@ impl From<Stored> for EpochHistory {
             .iter()
             .rposition(|run| run.epoch != Epoch::ZERO)
             .map_or(0, |last| last + 1);
-        let group = Group::from_words(&Vec::from_iter(runs[end..].iter().map(|run| run.last.0)));
+        let group = Group::from_u64s(&Vec::from_iter(runs[end..].iter().map(|run| run.last.0)));
         // If the trailing runs of epoch 0 encode no group, they stay, and `is_valid` refuses the history.
         if group.is_some() {
             runs.truncate(end);

@@ -25,8 +25,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 /// The highest byte of an absence's epoch. No entry has such an epoch, so no key has an absence as its version.
-const MARK: u64 = 0x41 << 56;
-const MARK_BITS: u64 = 0xff << 56;
+const ABSENCE_MARK: u64 = 0x41 << 56;
+const ABSENCE_MARK_MASK: u64 = 0xff << 56;
 
 /// The claim that a key has not existed in any state from a committed entry on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,13 +38,13 @@ pub struct Absence {
 impl Absence {
     /// The id that stands for this absence in a request.
     pub fn id(self) -> EntryId {
-        EntryId::new(Epoch(self.since.epoch.0 | MARK), self.since.index)
+        EntryId::new(Epoch(self.since.epoch.0 | ABSENCE_MARK), self.since.index)
     }
 
     /// The absence for which `id` stands, if any.
     pub fn of(id: EntryId) -> Option<Absence> {
-        let since = EntryId::new(Epoch(id.epoch.0 & !MARK_BITS), id.index);
-        (id.epoch.0 & MARK_BITS == MARK).then_some(Absence { since })
+        let since = EntryId::new(Epoch(id.epoch.0 & !ABSENCE_MARK_MASK), id.index);
+        (id.epoch.0 & ABSENCE_MARK_MASK == ABSENCE_MARK).then_some(Absence { since })
     }
 }
 
@@ -81,7 +81,7 @@ impl<L: Log, S: Store> Node<L, S> {
         let mut written = BTreeSet::new();
         let mut counted = 0;
         for place in 0..batch.len() {
-            let absences = batch[place].body.transaction().map(absences_of);
+            let absences = batch[place].body.transaction().map(claimed_absences);
             let Some(absences) = absences.filter(|it| !it.is_empty()) else {
                 continue;
             };
@@ -118,7 +118,7 @@ impl<L: Log, S: Store> Node<L, S> {
 }
 
 /// The absences that the transaction's conditions claim. If a key has several, the earliest one counts.
-fn absences_of(transaction: &Transaction) -> Absences {
+fn claimed_absences(transaction: &Transaction) -> Absences {
     let mut absences = Absences::new();
     for condition in &transaction.conditions {
         if let Some(absence) = condition.version.and_then(Absence::of) {

@@ -36,7 +36,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
     /// Applies the entries that are both committed and synced on this replica. So after a crash, no store is
     /// ahead of its log.
     pub(crate) fn apply_committed(&mut self) {
-        self.node.install_staged();
+        self.node.install_staged_snapshot();
         let to = self.node.commit.min(self.node.durable());
         let mut decided = false;
         while self.node.applied().index < to && !self.node.store.has_halted() {
@@ -66,7 +66,7 @@ impl<R: Rules + ?Sized, L: Log, S: Store> Step<'_, R, L, S> {
 
 impl<L: Log, S: Store> Node<L, S> {
     /// Installs the snapshot that was received, once its record is durable.
-    fn install_staged(&mut self) {
+    fn install_staged_snapshot(&mut self) {
         let durable = self.sync_queue.durable();
         if let Some(staged) = self.staged.take_if(|staged| staged.last().index <= durable) {
             self.store.install(staged.last(), &staged.state);
@@ -156,7 +156,7 @@ fn changes<R: Rules + ?Sized, S: Store>(rules: &R, store: &S, ops: &[Op]) -> (Ou
                 since_ms,
                 ..
             } => (Some(value.clone()), Some(since_ms.saturating_add(*ttl_ms))),
-            Op::Replace { key, value } => (Some(value.clone()), deadline_of(store, &changes, key)),
+            Op::Replace { key, value } => (Some(value.clone()), current_deadline(store, &changes, key)),
             Op::Delete { .. } => (None, None),
             Op::Increment { key, by } => {
                 let (value, deadline_ms) = current(store, &changes, key);
@@ -194,21 +194,21 @@ fn changes<R: Rules + ?Sized, S: Store>(rules: &R, store: &S, ops: &[Op]) -> (Ou
 
 /// The value and the deadline of `key` after `earlier` changes of the same entry.
 fn current<S: Store>(store: &S, earlier: &[Change], key: &Bytes) -> (Option<Bytes>, Option<u64>) {
-    let value = match last_of(earlier, key) {
+    let value = match last_change_to_key(earlier, key) {
         Some(change) => change.value.clone(),
         None => store.get(key).map(|found| found.value),
     };
-    (value, deadline_of(store, earlier, key))
+    (value, current_deadline(store, earlier, key))
 }
 
-fn deadline_of<S: Store>(store: &S, earlier: &[Change], key: &Bytes) -> Option<u64> {
-    match last_of(earlier, key) {
+fn current_deadline<S: Store>(store: &S, earlier: &[Change], key: &Bytes) -> Option<u64> {
+    match last_change_to_key(earlier, key) {
         Some(change) => change.deadline_ms,
         None => store.deadlines().get(key),
     }
 }
 
-fn last_of<'a>(changes: &'a [Change], key: &Bytes) -> Option<&'a Change> {
+fn last_change_to_key<'a>(changes: &'a [Change], key: &Bytes) -> Option<&'a Change> {
     changes.iter().rfind(|change| change.key == *key)
 }
 

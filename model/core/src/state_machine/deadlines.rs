@@ -39,12 +39,12 @@ impl Deadlines {
     }
 
     /// The earliest deadline after the `skipped` earliest ones.
-    pub(crate) fn nth_ms(&self, skipped: usize) -> Option<u64> {
+    pub(crate) fn nth_deadline_ms(&self, skipped: usize) -> Option<u64> {
         self.by_time.iter().nth(skipped).map(|(deadline, _)| *deadline)
     }
 
     /// The deadlines of all keys that can be on the scan's page. Keys without a deadline only make the page end sooner.
-    pub(crate) fn within_reach_of(&self, scan: &Scan) -> impl Iterator<Item = u64> {
+    pub(crate) fn deadlines_in_scan(&self, scan: &Scan) -> impl Iterator<Item = u64> {
         let first = scan
             .after
             .as_ref()

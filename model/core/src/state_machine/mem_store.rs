@@ -42,7 +42,7 @@ impl MemStore {
     }
 
     /// As [`Store::apply`], but calls `replaced` with the key and its previous value for each change.
-    pub fn apply_over(
+    pub fn apply_reporting_replaced(
         &mut self,
         id: EntryId,
         changes: &[Change],
@@ -86,7 +86,7 @@ impl Store for MemStore {
     }
 
     fn apply(&mut self, id: EntryId, changes: &[Change], client: Option<ClientUpdate>, clock_ms: u64) {
-        self.apply_over(id, changes, client, clock_ms, |_, _| {});
+        self.apply_reporting_replaced(id, changes, client, clock_ms, |_, _| {});
     }
 
     fn get(&self, key: &Bytes) -> Option<Versioned> {

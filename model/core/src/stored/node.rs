@@ -72,7 +72,7 @@ impl<L, S> Stored<L, S> {
         let rollback_check = self.recall.map(|recall| RollbackCheck {
             hard: recall.hard,
             log: recall.log,
-            is_missing: by_peer(self.config.peers, recall.unanswered),
+            is_missing: rows_by_peer(self.config.peers, recall.unanswered),
             attempts: recall.attempts,
             ..RollbackCheck::default()
         });
@@ -86,7 +86,7 @@ impl<L, S> Stored<L, S> {
             role: Role::Follower { leader },
             staged: self.staged,
             rollback_check,
-            claims: by_peer(self.config.peers, self.promises),
+            claims: rows_by_peer(self.config.peers, self.promises),
             moves: Default::default(),
             rebuild: Default::default(),
         }
@@ -94,7 +94,7 @@ impl<L, S> Stored<L, S> {
 }
 
 /// Builds a map from the two initial `peers` to their `rows`. A row with the default value is left out.
-fn by_peer<T: Default + PartialEq>(peers: [NodeId; 2], rows: [T; 2]) -> BTreeMap<NodeId, T> {
+fn rows_by_peer<T: Default + PartialEq>(peers: [NodeId; 2], rows: [T; 2]) -> BTreeMap<NodeId, T> {
     let rows = peers.into_iter().zip(rows);
     rows.filter(|(_, row)| *row != T::default()).collect()
 }

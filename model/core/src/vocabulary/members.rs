@@ -129,7 +129,7 @@ impl Group {
     }
 
     /// Encodes the group as numbers: its index, its members with the length of its note, and the note.
-    pub(crate) fn to_words(&self) -> Vec<u64> {
+    pub(crate) fn to_u64s(&self) -> Vec<u64> {
         let [first, second, third] = self.members.replicas.map(|node| node.0);
         let moving = self.members.moving;
         let [stage, from, to] = moving.map_or([0; 3], |it| [1 + u8::from(it.is_joint), it.from.0, it.to.0]);
@@ -144,8 +144,8 @@ impl Group {
         [self.at.0].into_iter().chain(words).collect()
     }
 
-    /// Decodes the result of `to_words`. `None` if `words` encode no valid group.
-    pub(crate) fn from_words(words: &[u64]) -> Option<Group> {
+    /// Decodes the result of `to_u64s`. `None` if `words` encode no valid group.
+    pub(crate) fn from_u64s(words: &[u64]) -> Option<Group> {
         let [at, members, note @ ..] = words else {
             return None;
         };
@@ -163,7 +163,7 @@ impl Group {
             },
             note: Vec::from_iter(note.take(u16::from_le_bytes([low, high]).into())).into(),
         };
-        (group.is_valid() && group.to_words() == words).then_some(group)
+        (group.is_valid() && group.to_u64s() == words).then_some(group)
     }
 }
 
@@ -213,13 +213,13 @@ mod tests {
         };
         for members in [moving(false), moving(true), moving(true).finished()] {
             for length in [0, 1, 8, 9, Group::NOTE_BYTES_MAX] {
-                let words = group(5, members, length).to_words();
+                let words = group(5, members, length).to_u64s();
                 assert_eq!(
                     crate::Payload::Group(group(5, members, length).into()).bytes(),
                     length
                 );
-                assert_eq!(Group::from_words(&words), Some(group(5, members, length)));
-                assert_eq!(Group::from_words(&words[..words.len() - 1]), None);
+                assert_eq!(Group::from_u64s(&words), Some(group(5, members, length)));
+                assert_eq!(Group::from_u64s(&words[..words.len() - 1]), None);
             }
         }
         let twice = Members::new([0, 1, 1].map(NodeId));
@@ -232,7 +232,7 @@ mod tests {
             group(5, into_itself, 0),
             group(5, from_outside, 0),
         ] {
-            assert_eq!(Group::from_words(&wrong.to_words()), None, "{wrong:?}");
+            assert_eq!(Group::from_u64s(&wrong.to_u64s()), None, "{wrong:?}");
         }
     }
 }

@@ -50,11 +50,11 @@ pub struct Transaction {
 /// How many conditions or changes are decoded at most. This is more than a request may have, so that a client
 /// that sends a few too many gets an error that names the limit. Release 0.1.0 decodes as many, so it can
 /// follow a leader that allows larger transactions than it does.
-const PARTS_READ_MAX: usize = 1024;
-const _: () = assert!(limits::TRANSACTION_PARTS_MAX < PARTS_READ_MAX);
+const DECODED_PARTS_MAX: usize = 1024;
+const _: () = assert!(limits::TRANSACTION_PARTS_MAX < DECODED_PARTS_MAX);
 
 fn parts<'de, T: Deserialize<'de>, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<T>, D::Error> {
-    bounded_list(deserializer, PARTS_READ_MAX)
+    bounded_list(deserializer, DECODED_PARTS_MAX)
 }
 
 impl Transaction {
