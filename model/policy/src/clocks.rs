@@ -27,7 +27,7 @@ const ROUNDING_MS: u64 = 2;
 impl ClockReading {
     /// The earliest and the latest time that the other clock can show when the steady clock shows
     /// `steady_ms`.
-    fn interval(&self, steady_ms: u64) -> (u64, u64) {
+    fn possible_time_range(&self, steady_ms: u64) -> (u64, u64) {
         let [least, most] = [self.answered_ms, self.asked_ms].map(|then| steady_ms.saturating_sub(then));
         let error = most / DRIFT_DIVISOR + ROUNDING_MS;
         let after = |passed| self.unix_ms.saturating_add(passed);
@@ -52,7 +52,7 @@ impl AgreedTime {
     /// The median of this process's clock and the `others`, at the moment when its own clock shows `own_ms`
     /// and its steady clock `steady_ms`.
     pub fn of(own_ms: u64, steady_ms: u64, others: &[ClockReading]) -> AgreedTime {
-        let intervals = || others.iter().map(|other| other.interval(steady_ms));
+        let intervals = || others.iter().map(|other| other.possible_time_range(steady_ms));
         let behind = intervals().filter(|(_, most)| *most < own_ms).count();
         let ahead = intervals().filter(|(least, _)| *least > own_ms).count();
         let sorted = |end: fn((u64, u64)) -> u64| {
@@ -116,7 +116,7 @@ mod tests {
             answered_ms: 4000,
             unix_ms: 50_000,
         };
-        assert_eq!(reading.interval(4000), (49_995, 53_005));
-        assert_eq!(reading.interval(101_000), (146_898, 150_102));
+        assert_eq!(reading.possible_time_range(4000), (49_995, 53_005));
+        assert_eq!(reading.possible_time_range(101_000), (146_898, 150_102));
     }
 }

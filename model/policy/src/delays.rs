@@ -12,7 +12,7 @@ use katakv_core::{Members, NodeId};
 use std::cmp::Reverse;
 
 /// The cap on the duration of a sync or a round trip, in microseconds, so that no timeout is endless.
-const DELAY_MAX: u64 = 5_000_000;
+const DELAY_MAX_US: u64 = 5_000_000;
 
 /// How long the disk and the network delay the answers of a replica, or of a quorum. All times are in
 /// microseconds.
@@ -39,7 +39,7 @@ impl Delays {
     pub fn of_quorum(members: Members, of: impl Fn(NodeId) -> Option<Delays>) -> Delays {
         let quorum = |part: fn(Delays) -> u64| {
             let slowest = members.quorum(|member| of(member).map(part).map(Reverse));
-            slowest.unwrap_or_default().0.min(DELAY_MAX)
+            slowest.unwrap_or_default().0.min(DELAY_MAX_US)
         };
         Delays {
             sync: quorum(|delays| delays.sync),
@@ -62,7 +62,7 @@ impl Delays {
     /// of the time of an election. In that time, the vote request of the member before it arrives. Random
     /// timeouts of this length would split the vote in most rounds.
     pub fn of_election(self, own_sync: Option<u64>, place: usize) -> u64 {
-        let sync = own_sync.map(|own| own.min(DELAY_MAX).max(self.sync));
+        let sync = own_sync.map(|own| own.min(DELAY_MAX_US).max(self.sync));
         (sync.unwrap_or_default() * 4 + self.round_trip * 2) * (4 + 3 * place as u64) / 4
     }
 }

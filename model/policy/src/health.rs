@@ -49,7 +49,7 @@ impl HealthFault {
 
     /// Two counts of consecutive examinations: how many with a symptom begin the fault, and how many without
     /// one end it. A single slow write may only mean that the whole process was paused.
-    fn examinations(self) -> (u32, u32) {
+    fn begin_and_end_thresholds(self) -> (u32, u32) {
         match self {
             HealthFault::LogHangs | HealthFault::StoreHangs => (2, 25),
             HealthFault::LogIsSlow => (5, 25),
@@ -100,23 +100,26 @@ const LOG_HANGS_US: u64 = 800_000;
 const FULL_STORE_HANGS_US: u64 = 1_200_000;
 const STORE_HANGS_US: u64 = 10_000_000;
 /// A write counts as hanging only if it also takes this many times as long as the peers' longest writes.
-const HANGS_FACTOR: u64 = 4;
-/// A log is slow if even its fast writes take this long, and [`SLOW_FACTOR`] times as long as the peers' slow
-/// writes.
-const SLOW_US: u64 = 4_000;
-const SLOW_FACTOR: u64 = 8;
+const HANG_TO_PEERS_RATIO: u64 = 4;
+/// A log is slow if even its fast writes take this long, and [`SLOW_TO_PEERS_RATIO`] times as long as the
+/// peers' slow writes.
+const SLOW_LOG_WRITE_US: u64 = 4_000;
+const SLOW_TO_PEERS_RATIO: u64 = 8;
 
 impl Vitals {
     /// The fault that this node shows at this moment, in comparison with the `peers` that answer.
     pub fn symptom(&self, peers: &[Vitals]) -> Option<HealthFault> {
         let hangs = |of: fn(&Vitals) -> WriteTimes, after_us: u64| {
             let others_us = upper_median(peers.iter().map(|peer| of(peer).longest_us)).unwrap_or(0);
-            of(self).waiting_us >= after_us.max(others_us.saturating_mul(HANGS_FACTOR))
+            of(self).waiting_us >= after_us.max(others_us.saturating_mul(HANG_TO_PEERS_RATIO))
         };
         let is_slow = || {
             let slow_us = |peer: &Vitals| Some(peer.log.typical_us?.1);
             let others_us = upper_median(peers.iter().filter_map(slow_us))?;
-            Some(self.log.typical_us?.0 >= SLOW_US.max(others_us.saturating_mul(SLOW_FACTOR)))
+            Some(
+                self.log.typical_us?.0
+                    >= SLOW_LOG_WRITE_US.max(others_us.saturating_mul(SLOW_TO_PEERS_RATIO)),
+            )
         };
         let store_hangs_us = match self.store_is_full {
             true => FULL_STORE_HANGS_US,
@@ -160,8 +163,10 @@ impl Diagnosis {
         };
         self.symptom = symptom;
         match (symptom, self.fault) {
-            (Some(symptom), _) if self.times >= symptom.examinations().0 => self.fault = Some(symptom),
-            (None, Some(fault)) if self.times >= fault.examinations().1 => self.fault = None,
+            (Some(symptom), _) if self.times >= symptom.begin_and_end_thresholds().0 => {
+                self.fault = Some(symptom)
+            }
+            (None, Some(fault)) if self.times >= fault.begin_and_end_thresholds().1 => self.fault = None,
             _ => {}
         }
     }

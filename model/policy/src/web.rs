@@ -29,7 +29,7 @@ impl Headers<'_> {
                 .is_some_and(|(site, host)| site.eq_ignore_ascii_case(host))
         };
         let is_safe = |host| {
-            let name = name_of(host).to_ascii_lowercase();
+            let name = host_without_port(host).to_ascii_lowercase();
             let is_private = name
                 .rsplit_once('.')
                 .is_none_or(|(_, domain)| PRIVATE_DOMAINS.contains(&domain));
@@ -40,7 +40,7 @@ impl Headers<'_> {
 }
 
 /// The name or address in `host`. The port does not count, because it may be forwarded.
-fn name_of(host: &str) -> &str {
+fn host_without_port(host: &str) -> &str {
     let name = match host.strip_prefix('[') {
         Some(address) => address.split(']').next(),
         None => host.split(':').next(),

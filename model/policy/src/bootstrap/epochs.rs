@@ -10,7 +10,7 @@ use std::ops::Range;
 
 /// The range of the first epoch of a cluster from `katakv init`. Clusters that have begun in epoch 1 stay
 /// below this range.
-const FIRST: Range<u64> = 1 << 12..1 << 19;
+const FIRST_EPOCH_RANGE: Range<u64> = 1 << 12..1 << 19;
 
 /// The range of the number of epochs that a restore skips. The cluster that was backed up has continued after
 /// the backup, and so has any cluster that was restored from the same backup before.
@@ -18,12 +18,12 @@ pub const RESTORE_JUMP: Range<u64> = 1 << 20..1 << 21;
 
 /// The first epoch of the bootstrap with this random `id`.
 pub(super) fn first(id: u64) -> Epoch {
-    Epoch(FIRST.start + id % (FIRST.end - FIRST.start))
+    Epoch(FIRST_EPOCH_RANGE.start + id % (FIRST_EPOCH_RANGE.end - FIRST_EPOCH_RANGE.start))
 }
 
 /// Whether only a restore can have led from the `earlier` epoch to the `later` one: neither elections nor `katakv init` go so far.
 pub fn is_after_restore(earlier: Epoch, later: Epoch) -> bool {
-    later.0.saturating_sub(earlier.0) >= FIRST.end.midpoint(RESTORE_JUMP.start)
+    later.0.saturating_sub(earlier.0) >= FIRST_EPOCH_RANGE.end.midpoint(RESTORE_JUMP.start)
 }
 
 #[cfg(test)]
@@ -32,8 +32,14 @@ mod tests {
 
     #[test]
     fn a_new_cluster_does_not_pass_for_a_restored_one() {
-        let (lowest, highest) = (first(0), first(FIRST.end - FIRST.start - 1));
-        assert_eq!((lowest.0, highest.0), (FIRST.start, FIRST.end - 1));
+        let (lowest, highest) = (
+            first(0),
+            first(FIRST_EPOCH_RANGE.end - FIRST_EPOCH_RANGE.start - 1),
+        );
+        assert_eq!(
+            (lowest.0, highest.0),
+            (FIRST_EPOCH_RANGE.start, FIRST_EPOCH_RANGE.end - 1)
+        );
         assert!(!is_after_restore(Epoch(1), Epoch(highest.0 + 100_000)));
         // The saved cluster has had many elections after the backup.
         let restored = Epoch(highest.0 + RESTORE_JUMP.start);

@@ -164,7 +164,7 @@ impl Bootstrap {
                 self.hear_of_former_bootstrap(theirs);
             }
             if let (Origin::Pending(own), Origin::Committed { bootstrap, .. }) = (&self.origin, &heard) {
-                self.origin = own.joins(self.participant.own, bootstrap);
+                self.origin = own.committed_origin(self.participant.own, bootstrap);
             }
         }
         self.contradicted.retain(|_, by| *by != peer);
@@ -178,7 +178,7 @@ impl Bootstrap {
         self.is_restored()
             && match (&self.origin, theirs) {
                 (Origin::Pending(own), Origin::Committed { bootstrap, .. }) => {
-                    !bootstrap.began_with(own.basis)
+                    !bootstrap.has_restore_basis(own.basis)
                 }
                 _ => theirs.is_decided(),
             }

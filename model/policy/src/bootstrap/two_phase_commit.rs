@@ -31,15 +31,15 @@ pub(super) const TIMEOUT_MS: u64 = 5000;
 
 /// The highest 16 bits of the id of each directory that a release after 0.9.0 has made. Earlier releases drew
 /// all bits at random.
-const AFTER_0_9_0: u64 = 0x4b56;
+const ID_PREFIX_AFTER_0_9_0: u64 = 0x4b56;
 
 /// This bit of a directory's id is set if the directory asks for a random first epoch. The proposal carries
 /// the ids to all members.
-const SKIPS_EPOCHS: u64 = 1 << 47;
+const SKIPS_EPOCHS_BIT: u64 = 1 << 47;
 
 /// The id of a new directory.
 pub fn directory_id(random: u64, skips_epochs: bool) -> u64 {
-    AFTER_0_9_0 << 48 | (u64::from(skips_epochs) * SKIPS_EPOCHS) | random >> 17
+    ID_PREFIX_AFTER_0_9_0 << 48 | (u64::from(skips_epochs) * SKIPS_EPOCHS_BIT) | random >> 17
 }
 
 /// A bootstrap, before or after its coordinator has committed it.
@@ -60,24 +60,24 @@ impl Proposal {
         let are_all_later = self
             .members
             .values()
-            .all(|directory| directory >> 48 == AFTER_0_9_0);
+            .all(|directory| directory >> 48 == ID_PREFIX_AFTER_0_9_0);
         // The lower half alone is the same for all restores of one backup.
         are_all_later.then_some((self.id >> u32::BITS ^ self.id) as u32)
     }
 
     /// See [`Origin::first_epoch`]. No epochs are skipped if a member's directory is from 0.9.0 or earlier:
-    /// such a member would not skip them, and its id has the bit `SKIPS_EPOCHS` at random.
+    /// such a member would not skip them, and its id has the bit `SKIPS_EPOCHS_BIT` at random.
     pub(super) fn first_epoch(&self) -> Epoch {
         let is_asked = self
             .members
             .values()
-            .any(|directory| directory & SKIPS_EPOCHS != 0);
+            .any(|directory| directory & SKIPS_EPOCHS_BIT != 0);
         let name = self.name_in_tokens().filter(|_| is_asked);
         name.map_or(Epoch::ZERO, |name| epochs::first(name.into()))
     }
 
     /// Whether the bootstrap members were restored, and had this `basis`.
-    pub(super) fn began_with(&self, basis: u32) -> bool {
+    pub(super) fn has_restore_basis(&self, basis: u32) -> bool {
         self.id as u32 == basis
     }
 }
@@ -117,7 +117,7 @@ impl Pending {
     }
 
     /// The origin of this directory, on the node `own`, once `bootstrap` is committed.
-    pub(super) fn joins(&self, own: NodeId, bootstrap: &Proposal) -> Origin {
+    pub(super) fn committed_origin(&self, own: NodeId, bootstrap: &Proposal) -> Origin {
         Origin::Committed {
             bootstrap: bootstrap.clone(),
             is_bootstrap_member: !self.is_rebuilt && bootstrap.members.get(&own) == Some(&self.directory),
@@ -163,7 +163,7 @@ impl Participant {
         self.groups.iter().flatten().copied().collect()
     }
 
-    fn names_all(&self, members: &BTreeMap<NodeId, u64>) -> bool {
+    fn are_all_nodes_in(&self, members: &BTreeMap<NodeId, u64>) -> bool {
         self.nodes().iter().all(|node| members.contains_key(node))
     }
 
@@ -188,7 +188,7 @@ impl Bootstrap {
                 self.follow_coordinator(&mut own)
             }
             Some(proposal) if self.is_accepted_by_all(proposal) => {
-                self.origin = own.joins(self.participant.own, proposal);
+                self.origin = own.committed_origin(self.participant.own, proposal);
                 return;
             }
             Some(proposal) if wanted.as_ref() != Some(&proposal.members) => own.accepted = None,
@@ -237,7 +237,7 @@ impl Bootstrap {
     }
 
     /// Whether a node with this state takes part only in a bootstrap that names all nodes.
-    fn needs_all(&self, pending: &Pending) -> bool {
+    fn needs_all_nodes(&self, pending: &Pending) -> bool {
         let has_mute_peer = self.mute().next().is_some();
         self.participant.waits_for_all || has_mute_peer || pending.has_lost_coordinator || pending.is_rebuilt
     }
@@ -254,9 +254,9 @@ impl Bootstrap {
             .iter()
             .map(|(node, pending)| (*node, pending.directory));
         let members = directories.collect();
-        let needs_all = candidates.values().any(|pending| self.needs_all(pending));
-        let may_go_on =
-            self.participant.names_all(&members) || (self.participant.waited_ms == TIMEOUT_MS && !needs_all);
+        let needs_all = candidates.values().any(|pending| self.needs_all_nodes(pending));
+        let may_go_on = self.participant.are_all_nodes_in(&members)
+            || (self.participant.waited_ms == TIMEOUT_MS && !needs_all);
         (coordinates && !has_outsider && self.participant.has_quorums(&voters) && may_go_on)
             .then_some(members)
     }
@@ -292,7 +292,7 @@ impl Bootstrap {
             let is_acceptable = proposal.coordinator == *peer
                 && proposal.members.contains_key(&self.participant.own)
                 && proposal.members.iter().all(is_heard)
-                && (self.participant.names_all(&proposal.members) || !self.needs_all(own));
+                && (self.participant.are_all_nodes_in(&proposal.members) || !self.needs_all_nodes(own));
             is_acceptable.then_some((proposal, coordinator.basis))
         });
         if let Some((proposal, basis)) = acceptable {

@@ -204,15 +204,15 @@ impl Positions {
         if user.identity == Identity::Connection {
             // The session's position in doubt covers the earlier epochs.
             self.written.retain(|write| write.epoch >= at.epoch);
-            set_for_epoch(&mut self.written, at);
+            set_write_of_epoch(&mut self.written, at);
         } else {
-            set_for_epoch(&mut self.written_by_others, at);
+            set_write_of_epoch(&mut self.written_by_others, at);
         }
     }
 }
 
 /// Makes `at` the only write of its epoch in `writes`, which are sorted.
-fn set_for_epoch(writes: &mut Vec<EntryId>, at: EntryId) {
+fn set_write_of_epoch(writes: &mut Vec<EntryId>, at: EntryId) {
     match writes.binary_search_by_key(&at.epoch, |write| write.epoch) {
         Ok(place) => writes[place] = at,
         Err(place) => writes.insert(place, at),

@@ -21,7 +21,7 @@ pub const NODES_MAX: usize = REPLICAS * PARTITIONS as usize;
 /// How many node ids a cluster can assign. An id is never assigned twice.
 pub const IDS_MAX: usize = u8::MAX as usize;
 /// How many former addresses are remembered.
-const FORMER_MAX: usize = 64;
+const FORMER_ADDRESSES_MAX: usize = 64;
 
 /// Every node that a cluster has or had, by id. `A` is an address.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -193,13 +193,13 @@ impl<A: Clone + PartialEq> NodeList<A> {
     /// Gives `node` new addresses, at an operator's request. If `redis` is `None`, the node keeps its Redis
     /// address.
     pub fn readdress(&mut self, node: NodeId, address: A, redis: Option<A>) -> Result<(), String> {
-        let listed = self.listed(node)?;
+        let listed = self.present_node_mut(node)?;
         listed.redis = redis.or(listed.redis.take());
         let before = listed.address.clone();
         let former = &mut self.remarks.former;
         former.extend(before.map(|before| (node, before)));
         former.retain(|(of, former)| (*of, former) != (node, &address));
-        former.drain(..former.len().saturating_sub(FORMER_MAX));
+        former.drain(..former.len().saturating_sub(FORMER_ADDRESSES_MAX));
         self.correct(vec![(node, address)])
     }
 
@@ -208,7 +208,7 @@ impl<A: Clone + PartialEq> NodeList<A> {
     pub fn correct(&mut self, found: Vec<(NodeId, A)>) -> Result<(), String> {
         for (node, address) in &found {
             if !self.is_former(*node, address) {
-                self.listed(*node)?.address = Some(address.clone());
+                self.present_node_mut(*node)?.address = Some(address.clone());
             }
         }
         for (node, address) in &found {
@@ -229,7 +229,7 @@ impl<A: Clone + PartialEq> NodeList<A> {
         if self.is_removed(node) {
             return Ok(());
         }
-        self.listed(node)?;
+        self.present_node_mut(node)?;
         self.remarks.marks.set(node, true);
         let staying = self
             .present()
@@ -245,7 +245,7 @@ impl<A: Clone + PartialEq> NodeList<A> {
     /// Marks `node` as leaving, and removes it once all `partitions` have noted the mark. Fails if `node` is
     /// a member of a partition.
     pub fn remove(&mut self, node: NodeId, partitions: &[Noted]) -> Result<(), String> {
-        holds_nothing(node, partitions)?;
+        check_holds_no_partition(node, partitions)?;
         self.mark(node)?;
         match partitions
             .iter()
@@ -259,9 +259,9 @@ impl<A: Clone + PartialEq> NodeList<A> {
     /// Removes `node` without waiting for marks, which do not exist before wire version 14. If a move to
     /// `node` has begun that `partitions` do not show yet, a replica is then left on a removed node.
     pub fn remove_unmarked(&mut self, node: NodeId, partitions: &[Noted]) -> Result<(), String> {
-        holds_nothing(node, partitions)?;
+        check_holds_no_partition(node, partitions)?;
         if !self.is_removed(node) {
-            let listed = self.listed(node)?;
+            let listed = self.present_node_mut(node)?;
             (listed.address, listed.redis) = (None, None);
             self.remarks.former.retain(|(of, _)| *of != node);
         }
@@ -274,13 +274,13 @@ impl<A: Clone + PartialEq> NodeList<A> {
         listed.is_some_and(|listed| listed.address.is_none())
     }
 
-    fn listed(&mut self, node: NodeId) -> Result<&mut ListedNode<A>, String> {
+    fn present_node_mut(&mut self, node: NodeId) -> Result<&mut ListedNode<A>, String> {
         let listed = self.nodes.get_mut(usize::from(node.0));
         (listed.filter(|listed| listed.address.is_some())).ok_or(format!("there is no node {node}"))
     }
 }
 
-fn holds_nothing(node: NodeId, partitions: &[Noted]) -> Result<(), String> {
+fn check_holds_no_partition(node: NodeId, partitions: &[Noted]) -> Result<(), String> {
     match Partition::all()
         .zip(partitions)
         .find(|(_, (members, _))| members.contains(node))

@@ -99,7 +99,7 @@ fn no_address_is_listed_twice_and_a_correction_never_undoes_a_command() {
     for address in 200..300 {
         after(list, |list| list.readdress(n0, address, None));
     }
-    assert!(list.remarks.former.len() == FORMER_MAX && list.is_former(n0, &298));
+    assert!(list.remarks.former.len() == FORMER_ADDRESSES_MAX && list.is_former(n0, &298));
 }
 
 #[test]

@@ -8,8 +8,8 @@ use core::cmp::Reverse;
 use core::time::Duration;
 use katakv_core::{Index, NodeId};
 
-/// While transfers to a peer keep failing, writes pause for at most `1 / PAUSE_SHARE` of the time.
-const PAUSE_SHARE: u32 = 4;
+/// While transfers to a peer keep failing, writes pause for at most `1 / PAUSE_SHARE_DIVISOR` of the time.
+const PAUSE_SHARE_DIVISOR: u32 = 4;
 /// How long a halted leader waits between two transfers. Two halted replicas may keep passing the leadership
 /// to each other.
 const HAND_BACK_PAUSE: Duration = Duration::from_millis(500);
@@ -49,7 +49,7 @@ pub enum Decision {
 pub(super) fn decide(leader: &Leader) -> Decision {
     let condition = leader.replica.condition;
     if leader.is_stopping && leader.is_free && !is_transfer_stuck(leader) {
-        return Decision::Transfer(readiest(leader, Reason::Stop), Reason::Stop);
+        return Decision::Transfer(readiest_target(leader, Reason::Stop), Reason::Stop);
     }
     // A new leader waits until every follower has acknowledged an entry. A learner's first answer makes the
     // leader append a promotion. If that happened after `TimeoutNow`, the target's log would be too short to
@@ -73,7 +73,7 @@ pub(super) fn decide(leader: &Leader) -> Decision {
         let has_fault = condition.files != Files::Intact || condition.has_failed_read;
         (Reason::Damage, has_fault && leader.is_review)
     };
-    match next_in_turn(leader, reason) {
+    match next_target_in_turn(leader, reason) {
         Some(to) if is_due && leader.is_free => Decision::Transfer(Some(to), reason),
         _ => Decision::Stay,
     }
@@ -103,7 +103,7 @@ fn decide_if_sick(leader: &Leader, sickness: Sickness) -> Option<Decision> {
         Sickness::ReadsCrawl => has_failed,
         Sickness::LogHangs(time) => time >= leader.election_min,
     };
-    match readiest(leader, Reason::Sickness) {
+    match readiest_target(leader, Reason::Sickness) {
         Some(_) if steps_down => Some(Decision::StepDown),
         // The followers of a silent leader do not answer, so none of them looks fit.
         _ if is_transfer_stuck(leader) => Some(Decision::FallSilent),
@@ -139,26 +139,28 @@ pub(super) fn transfer_blocker(own: Condition, reason: Reason, peer: &Peer) -> O
     blocker.or((!are_files_tolerable).then_some(TransferBlocker::Damaged))
 }
 
-fn acceptable(leader: &Leader, reason: Reason) -> impl Iterator<Item = &Peer> {
+fn acceptable_targets(leader: &Leader, reason: Reason) -> impl Iterator<Item = &Peer> {
     let peers = leader.replica.peers.iter();
     peers.filter(move |peer| transfer_blocker(leader.replica.condition, reason, peer).is_none())
 }
 
 /// The follower with the fewest transfer blockers, and then with most of the log.
-fn readiest(leader: &Leader, reason: Reason) -> Option<NodeId> {
+fn readiest_target(leader: &Leader, reason: Reason) -> Option<NodeId> {
     let rank = |peer: &&Peer| (Reverse(peer.blockers.len()), peer.matched);
-    acceptable(leader, reason).max_by_key(rank).map(|peer| peer.id)
+    acceptable_targets(leader, reason)
+        .max_by_key(rank)
+        .map(|peer| peer.id)
 }
 
 /// Chooses a target. Prefers a follower with intact files, and then one without a transfer blocker. Among
 /// equals, the next id after the leader's own comes first. So faulty nodes take turns, until the partition
 /// reaches the one that can read the key.
-fn next_in_turn(leader: &Leader, reason: Reason) -> Option<NodeId> {
+fn next_target_in_turn(leader: &Leader, reason: Reason) -> Option<NodeId> {
     let rank = |peer: &&Peer| {
         let faults = (peer.files != Files::Intact, !peer.blockers.is_empty());
         (faults, peer.id < leader.replica.id, peer.id)
     };
-    let peers = acceptable(leader, reason).filter(|peer| !leader.has_just_failed(peer.id));
+    let peers = acceptable_targets(leader, reason).filter(|peer| !leader.has_just_failed(peer.id));
     peers.min_by_key(rank).map(|peer| peer.id)
 }
 
@@ -167,6 +169,6 @@ impl Leader {
     /// before it tries again.
     pub fn has_just_failed(&self, peer: NodeId) -> bool {
         let attempt = self.attempt.filter(|it| it.is_of_this_epoch && it.to == peer);
-        attempt.is_some_and(|it| it.age / PAUSE_SHARE < self.pause_max)
+        attempt.is_some_and(|it| it.age / PAUSE_SHARE_DIVISOR < self.pause_max)
     }
 }

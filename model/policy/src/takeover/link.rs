@@ -7,17 +7,17 @@
 use super::TransferBlocker;
 use std::collections::VecDeque;
 
-/// A round trip counts as a stall if it takes this much longer than one of the last [`COMPARED`] round trips.
-/// The value is below Linux's 200 ms retransmission timeout, so a lost packet shows as a stall.
+/// A round trip counts as a stall if it takes this much longer than one of the last [`COMPARED_ROUND_TRIPS`]
+/// round trips. The value is below Linux's 200 ms retransmission timeout, so a lost packet shows as a stall.
 const STALL_MS: u64 = 150;
 /// A lasting rise in latency, as after a change of route, counts as at most this many stalls. That is fewer
-/// than [`STALLS`], so a link that has only become slower does not look lossy.
-const COMPARED: usize = 2;
+/// than [`LOSSY_STALLS_MIN`], so a link that has only become slower does not look lossy.
+const COMPARED_ROUND_TRIPS: usize = 2;
 /// How long an answer counts as recent.
 const RECENT_MS: u64 = 10_000;
-/// A link counts as lossy if it has at least `2 * n + STALLS` recent stalls, where `n` is the number of
-/// stalls on the node's best link.
-const STALLS: usize = 3;
+/// A link counts as lossy if it has at least `2 * n + LOSSY_STALLS_MIN` recent stalls, where `n` is the
+/// number of stalls on the node's best link.
+const LOSSY_STALLS_MIN: usize = 3;
 /// A link is congested if a round trip takes at least this long.
 const CONGESTED_MS: u64 = 1000;
 /// How many answers are kept for each peer. [`RECENT_MS`] alone would not bound the memory, because a faulty
@@ -41,8 +41,8 @@ impl RoundTrips {
     pub fn note(&mut self, asked_ms: u64, now_ms: u64, has_queued: bool) {
         let took_ms = now_ms.saturating_sub(asked_ms);
         let is_slow = self
-            .recent(now_ms)
-            .take(COMPARED)
+            .recent_answers(now_ms)
+            .take(COMPARED_ROUND_TRIPS)
             .any(|other| took_ms >= other.took_ms + STALL_MS);
         // One stall delays all questions in flight, so count it only once.
         let is_counted = self
@@ -64,7 +64,9 @@ impl RoundTrips {
 
     /// How often the link has stalled lately.
     pub fn stalls(&self, now_ms: u64) -> usize {
-        self.recent(now_ms).filter(|answer| answer.has_stalled).count()
+        self.recent_answers(now_ms)
+            .filter(|answer| answer.has_stalled)
+            .count()
     }
 
     /// The blocker that this link causes, if any. `stalls_min` is the number of stalls on the node's
@@ -73,10 +75,10 @@ impl RoundTrips {
         if self.latest_ms() >= CONGESTED_MS {
             return Some(TransferBlocker::Congested);
         }
-        (self.stalls(now_ms) >= 2 * stalls_min + STALLS).then_some(TransferBlocker::Lossy)
+        (self.stalls(now_ms) >= 2 * stalls_min + LOSSY_STALLS_MIN).then_some(TransferBlocker::Lossy)
     }
 
-    fn recent(&self, now_ms: u64) -> impl Iterator<Item = &Answer> {
+    fn recent_answers(&self, now_ms: u64) -> impl Iterator<Item = &Answer> {
         self.0
             .iter()
             .filter(move |answer| now_ms < answer.at_ms + RECENT_MS)
