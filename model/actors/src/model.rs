@@ -29,7 +29,7 @@ impl Model for Cluster {
     }
 
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {
-        if self.observed.expands() {
+        if self.observed.admit_expansion() {
             self.enabled(state, actions);
             for watcher in &self.watchers {
                 watcher.reached(self, state, actions);

@@ -2,7 +2,7 @@
 //! sends. [`Client`] holds its session.
 
 use super::Wakeup;
-use crate::world::client::{CLIENT, Client, SECOND_CLIENT, SECOND_CLIENTS_READS, Workload};
+use crate::world::client::{CLIENT, Client, SECOND_CLIENT, SECOND_CLIENT_READ_ID_BASE, Workload};
 use crate::world::network::{Envelope, Msg, address};
 use crate::world::nodes::MEMBERS;
 use crate::world::scope::Scope;
@@ -60,7 +60,7 @@ impl Actor for ClientActor {
             }
             // The second client sends its read to all replicas, and the first one that gets it answers.
             Wakeup::Request(SECOND_CLIENT) => {
-                let read = client.next_session_read(&self.workload, SECOND_CLIENTS_READS);
+                let read = client.next_session_read(&self.workload, SECOND_CLIENT_READ_ID_BASE);
                 for replica in &self.replicas {
                     self.send(*replica, Msg::Request(read.clone()), out);
                 }

@@ -38,7 +38,7 @@ use stateright::actor::{self, ActorModel, ActorModelAction, ActorModelState};
 use std::sync::Arc;
 
 /// The address of a client that has a router. A scope with a router has no node of this id.
-pub(crate) const BEHIND_ROUTER: NodeId = NodeId(CLIENT.0 + 1);
+pub(crate) const CLIENT_BEHIND_ROUTER: NodeId = NodeId(CLIENT.0 + 1);
 
 /// Stateright's state: that of each actor, their timers, and the messages in flight.
 pub type ActorStates = ActorModelState<Process>;
@@ -76,7 +76,7 @@ impl Actors {
                         rules: workload.rules,
                     }),
                 );
-                add(BEHIND_ROUTER, client(CLIENT));
+                add(CLIENT_BEHIND_ROUTER, client(CLIENT));
             } else {
                 add(CLIENT, client(CLIENT));
             }
@@ -117,8 +117,8 @@ impl Actors {
 
     /// Delivers the message between a client and its router, if there is one. They share a machine, so it arrives at once, and
     /// only once.
-    pub(crate) fn relay(&self, before: ActorStates) -> ActorStates {
-        let client = address(BEHIND_ROUTER);
+    pub(crate) fn deliver_local_message(&self, before: ActorStates) -> ActorStates {
+        let client = address(CLIENT_BEHIND_ROUTER);
         let mut envelopes = before.network.iter_deliverable();
         let Some(local) = envelopes.find(|it| it.src == client || it.dst == client) else {
             return before;

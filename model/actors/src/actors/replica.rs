@@ -107,8 +107,8 @@ fn take(
         out.send(address(envelope.to), Arc::clone(envelope));
     }
     for wakeup in WAKEUPS {
-        let is_set = awaits(&state.replica, wakeup) && fired != Some(wakeup);
-        match (is_set, awaits(&step.replica, wakeup)) {
+        let is_set = is_wakeup_set(&state.replica, wakeup) && fired != Some(wakeup);
+        match (is_set, is_wakeup_set(&step.replica, wakeup)) {
             (false, true) => out.set_timer(wakeup, model_timeout()),
             (true, false) => out.cancel_timer(wakeup),
             _ => {}
@@ -117,7 +117,7 @@ fn take(
     *state = Cow::Owned(step);
 }
 
-fn awaits(replica: &Replica, wakeup: Wakeup) -> bool {
+fn is_wakeup_set(replica: &Replica, wakeup: Wakeup) -> bool {
     match wakeup {
         Wakeup::Sync => !replica.disk().unsynced().is_empty(),
         other => other == Wakeup::Timer(replica.timer()),
@@ -126,7 +126,9 @@ fn awaits(replica: &Replica, wakeup: Wakeup) -> bool {
 
 /// The timers that `replica` has set.
 pub(super) fn wakeups(replica: &Replica) -> impl Iterator<Item = Wakeup> {
-    WAKEUPS.into_iter().filter(|wakeup| awaits(replica, *wakeup))
+    WAKEUPS
+        .into_iter()
+        .filter(|wakeup| is_wakeup_set(replica, *wakeup))
 }
 
 impl ReplicaActor {
@@ -168,17 +170,17 @@ impl ReplicaActor {
                 .msg
                 .input(envelope.from)
                 .expect("only clients get replies");
-            self.compute(replica, &Event::Input(input))
+            self.compute_step(replica, &Event::Input(input))
         })
     }
 
     /// What `replica` does when `event` happens to it.
     pub(super) fn step(&self, replica: &Replica, event: &Event) -> Arc<ReplicaStep> {
         self.cache
-            .get(replica, digest(event), || self.compute(replica, event))
+            .get(replica, digest(event), || self.compute_step(replica, event))
     }
 
-    fn compute(&self, replica: &Replica, event: &Event) -> ReplicaStep {
+    fn compute_step(&self, replica: &Replica, event: &Event) -> ReplicaStep {
         let (mut after, mut effects) = self.after(replica, event);
         while self.scope.disks == Disks::Immediate && !after.disk().unsynced().is_empty() {
             let records = after.disk().unsynced().len() as u32;
@@ -206,9 +208,9 @@ impl ReplicaActor {
         let Some(refinement) = self.refinement.as_ref().filter(|_| !after.refused()) else {
             return (after, effects);
         };
-        match replica.refines(event, &after, &effects) {
-            Some(Err(how)) => return (after.departed(&how), effects),
-            Some(Ok(actions)) => refinement.taken().extend(actions),
+        match replica.check_refinement(event, &after, &effects) {
+            Some(Err(how)) => return (after.with_proof_departure(&how), effects),
+            Some(Ok(actions)) => refinement.taken_actions().extend(actions),
             None => refinement.has_unchecked.store(true, Ordering::Relaxed),
         }
         (after, effects)
@@ -237,20 +239,20 @@ pub(crate) struct Refinement {
 }
 
 impl Refinement {
-    fn taken(&self) -> MutexGuard<'_, BTreeSet<&'static str>> {
+    fn taken_actions(&self) -> MutexGuard<'_, BTreeSet<&'static str>> {
         self.taken.lock().expect("nothing panics while it is locked")
     }
 
     /// The actions of the proved protocol that were taken, in the order in which the proof lists them.
     pub(crate) fn actions(&self) -> Vec<&'static str> {
-        let taken = self.taken();
+        let taken = self.taken_actions();
         refinement::actions()
             .filter(|name| taken.contains(name))
             .collect()
     }
 
     /// Whether a step was taken that the proof does not cover.
-    pub(crate) fn has_unchecked(&self) -> bool {
+    pub(crate) fn has_unchecked_step(&self) -> bool {
         self.has_unchecked.load(Ordering::Relaxed)
     }
 }

@@ -1,7 +1,7 @@
 //! The router as an actor. It forwards requests and replies, and learns from the replies which replica leads.
 //! [`Router`] holds that knowledge, and decides to which replicas a request may go.
 
-use super::{BEHIND_ROUTER, Wakeup};
+use super::{CLIENT_BEHIND_ROUTER, Wakeup};
 use crate::world::network::{Envelope, Msg, address};
 use crate::world::replica::DynRules;
 use crate::world::router::Router;
@@ -37,8 +37,8 @@ impl Actor for RouterActor {
     ) {
         match &envelope.msg {
             Msg::Reply(_, reply) => {
-                router.to_mut().learn(self.rules, envelope.from, reply);
-                out.send(address(BEHIND_ROUTER), envelope);
+                router.to_mut().learn_leader(self.rules, envelope.from, reply);
+                out.send(address(CLIENT_BEHIND_ROUTER), envelope);
             }
             Msg::Request(_) | Msg::Peer(_) => out.send(address(envelope.to), envelope),
         }

@@ -71,7 +71,7 @@ impl Cluster {
     #[must_use]
     pub fn with_own_rules(mut self) -> Cluster {
         self.additions.has_own_rules = true;
-        self.suspend(&[Reduction::Symmetry])
+        self.suspend_reductions(&[Reduction::Symmetry])
     }
 
     /// Adds a property, as `ActorModel::property` does. That switches off every [`Reduction`] that you have not asked for.
@@ -94,7 +94,7 @@ impl Cluster {
             name,
             condition,
         });
-        self.suspend(&Reduction::ALL)
+        self.suspend_reductions(&Reduction::ALL)
     }
 
     /// Adds a variable to each state, which [`State::own_history`] reads. It begins as `initial`, on empty
@@ -113,13 +113,13 @@ impl Cluster {
             "a cluster takes one history of yours: use a tuple or a struct"
         );
         self.additions.history = Some(
-            Recorded {
+            TypedHistory {
                 value: initial,
                 record,
             }
             .shared(),
         );
-        self.suspend(&Reduction::ALL)
+        self.suspend_reductions(&Reduction::ALL)
     }
 
     /// Keeps a reduction of the scope on in spite of your additions. You must make sure that it hides no
@@ -133,7 +133,7 @@ impl Cluster {
         self
     }
 
-    fn suspend(mut self, reductions: &[Reduction]) -> Cluster {
+    fn suspend_reductions(mut self, reductions: &[Reduction]) -> Cluster {
         for &reduction in reductions {
             if !self.additions.allowed.contains(&reduction)
                 && std::mem::take(reduction.switch(&mut self.scope))
@@ -173,7 +173,7 @@ impl State {
 /// A user's history variable. Its type is erased, so that no search and no property needs a type parameter.
 #[derive(Clone)]
 pub(crate) struct OwnHistory {
-    variable: Arc<dyn Variable>,
+    variable: Arc<dyn HistoryVariable>,
     pub(crate) digest: u64,
 }
 
@@ -197,19 +197,19 @@ impl fmt::Display for OwnHistory {
     }
 }
 
-trait Variable: Send + Sync {
+trait HistoryVariable: Send + Sync {
     fn value(&self) -> &dyn Any;
     fn after(&self, step: &Step<'_>) -> OwnHistory;
     fn show(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result;
 }
 
 #[derive(Clone)]
-struct Recorded<H> {
+struct TypedHistory<H> {
     value: H,
     record: fn(&mut H, &Step<'_>),
 }
 
-impl<H: Clone + Debug + Hash + Send + Sync + 'static> Recorded<H> {
+impl<H: Clone + Debug + Hash + Send + Sync + 'static> TypedHistory<H> {
     fn shared(self) -> OwnHistory {
         OwnHistory {
             digest: digest(&self.value),
@@ -218,7 +218,7 @@ impl<H: Clone + Debug + Hash + Send + Sync + 'static> Recorded<H> {
     }
 }
 
-impl<H: Clone + Debug + Hash + Send + Sync + 'static> Variable for Recorded<H> {
+impl<H: Clone + Debug + Hash + Send + Sync + 'static> HistoryVariable for TypedHistory<H> {
     fn value(&self) -> &dyn Any {
         &self.value
     }

@@ -148,7 +148,7 @@ impl Cluster {
     /// the proof does not cover.
     pub fn vouches_for(&self, property: &str) -> bool {
         let refinement = self.actors().replica.refinement.as_ref();
-        property != refinement::NAME || !refinement.is_some_and(|it| it.has_unchecked())
+        property != refinement::NAME || !refinement.is_some_and(|it| it.has_unchecked_step())
     }
 
     /// Shows a state to the watchers, which check a user's own properties and constraints. Returns whether a
@@ -160,7 +160,7 @@ impl Cluster {
     }
 
     /// Shows the watchers the state in which a search begins.
-    pub(crate) fn check_origin(&self, state: &mut State, arrival: step::Arrival<'_>) {
+    pub(crate) fn check_start_state(&self, state: &mut State, arrival: step::Arrival<'_>) {
         for watcher in &self.watchers {
             watcher.begins(self, state, arrival);
         }
@@ -177,7 +177,7 @@ impl Cluster {
     }
 
     /// The write whose value this is.
-    pub(crate) fn write_of(&self, value: &Bytes) -> Option<u8> {
+    pub(crate) fn write_with_value(&self, value: &Bytes) -> Option<u8> {
         let place = self.values.iter().position(|other| other == value);
         place.map(|place| place as u8)
     }

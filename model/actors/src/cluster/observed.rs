@@ -69,7 +69,7 @@ impl Observed {
 
     /// Whether a state is to be expanded. Stateright asks once for each unique state, so the count tells how
     /// many are still queued.
-    pub(crate) fn expands(&self) -> bool {
+    pub(crate) fn admit_expansion(&self) -> bool {
         if self.has_ended.load(Ordering::Relaxed) {
             return true;
         }

@@ -8,7 +8,7 @@
 //! Each replica has a signature that does not depend on ids. The model tries only the renamings that sort the
 //! replicas by signature, which is usually just one.
 
-use crate::actors::{ActorStates, BEHIND_ROUTER, ProcessState, ReplicaStep, Wakeup};
+use crate::actors::{ActorStates, CLIENT_BEHIND_ROUTER, ProcessState, ReplicaStep, Wakeup};
 use crate::cluster::additions::OwnHistory;
 use crate::world::client::{CLIENT, Client, SECOND_CLIENT};
 use crate::world::digest::{digest, mix};
@@ -24,7 +24,7 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 /// The digest of a state that is [flagged](State::flag).
-const FLAGGED: u64 = u64::MAX;
+const FLAGGED_DIGEST: u64 = u64::MAX;
 
 /// Why step properties are violated, by their index.
 pub(crate) type StepViolations = BTreeMap<usize, String>;
@@ -112,7 +112,7 @@ impl State {
     /// The address of the first client, if there is one.
     pub(crate) fn client_address(&self) -> NodeId {
         if self.router().is_some() {
-            BEHIND_ROUTER
+            CLIENT_BEHIND_ROUTER
         } else {
             CLIENT
         }
@@ -213,12 +213,12 @@ impl State {
     /// Marks the state so that a search ends here as at a violation, even if it has reached the same state
     /// before by another step.
     pub fn flag(&mut self) {
-        self.digest = FLAGGED;
+        self.digest = FLAGGED_DIGEST;
     }
 
     /// Whether a watcher has flagged the step that led to this state.
     pub fn is_flagged(&self) -> bool {
-        self.digest == FLAGGED
+        self.digest == FLAGGED_DIGEST
     }
 
     /// The digest of what cached properties read. It is the key of their cache.
@@ -254,7 +254,7 @@ impl State {
     fn renamings(&self, symmetry: bool) -> impl Iterator<Item = Renaming> {
         let signatures = self.replicas().map(|replica| replica.signature());
         // Without symmetry, pass distinct ascending signatures, which only the identity sorts.
-        Renaming::sorting(if symmetry { signatures } else { [0, 1, 2] })
+        Renaming::all_that_sort(if symmetry { signatures } else { [0, 1, 2] })
     }
 
     /// The renamings that turn this state into its canonical form, which all its renamings share. There are

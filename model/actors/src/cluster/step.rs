@@ -58,7 +58,7 @@ impl<'a> Step<'a> {
     }
 
     /// The new beginnings of its log that the replica persists, after a compaction or a snapshot.
-    pub(crate) fn bases(&self) -> impl Iterator<Item = &Base> {
+    pub(crate) fn persisted_bases(&self) -> impl Iterator<Item = &Base> {
         self.effects().filter_map(|effect| match effect {
             Effect::Persist(record) => record.base.as_ref(),
             _ => None,
@@ -67,7 +67,7 @@ impl<'a> Step<'a> {
 
     /// The numbers of entries in quarantine: on the store's disk and in the synced log before the step, and
     /// in the store after it.
-    pub(crate) fn quarantines(&self) -> Option<[usize; 3]> {
+    pub(crate) fn quarantine_sizes(&self) -> Option<[usize; 3]> {
         let (before, after) = self.replica()?;
         Some([
             before.flushed().in_quarantine().len(),
@@ -77,20 +77,20 @@ impl<'a> Step<'a> {
     }
 
     /// The replica's role, before and after.
-    pub(crate) fn roles(&self) -> Option<(&'a Role, &'a Role)> {
+    pub(crate) fn role_before_and_after(&self) -> Option<(&'a Role, &'a Role)> {
         let (before, after) = self.replica()?;
         Some((before.node().role(), after.node().role()))
     }
 
     /// The replica's membership, before and after.
-    pub(crate) fn memberships(&self) -> Option<(Membership, Membership)> {
+    pub(crate) fn membership_before_and_after(&self) -> Option<(Membership, Membership)> {
         let (before, after) = self.replica()?;
         Some((before.node().membership(), after.node().membership()))
     }
 
     /// Whether the replica was a voter, and is a learner now.
     pub(crate) fn becomes_learner(&self) -> bool {
-        self.memberships()
+        self.membership_before_and_after()
             .is_some_and(|(before, after)| before.is_voter() && !after.is_voter())
     }
 

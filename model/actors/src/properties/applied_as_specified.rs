@@ -21,7 +21,7 @@ fn why(_: &Cluster, state: &State) -> Option<String> {
         if expected.matches_store(store) {
             return None;
         }
-        let difference = if let Some(gone) = expected.gone_early(store) {
+        let difference = if let Some(gone) = expected.describe_early_expiry(store) {
             gone
         } else if !expected.matches_data(store.data()) {
             let found = store.data().iter();

@@ -22,8 +22,10 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
             let was_voter = step.before.replica(node).node().membership().is_voter();
             was_voter && has_forgotten(step.before, node)
         };
-        let counts_old_vote =
-            is_vote_for_another_log(step) && step.roles().is_some_and(|(before, after)| before != after);
+        let counts_old_vote = is_vote_for_another_log(step)
+            && step
+                .role_before_and_after()
+                .is_some_and(|(before, after)| before != after);
         let votes_again = grants_vote(step) && had_forgotten();
         let claims_again =
             step.sends(is_claim) && (has_forgotten(&step.transition.state, node) || had_forgotten());
@@ -50,12 +52,12 @@ fn why(_: &Cluster, step: &Step<'_>) -> Option<String> {
     let states = [step.before, &step.transition.state];
     let (peer, lacked) = states.into_iter().find_map(|state| {
         let node = state.replica(id).node();
-        lacked_claim(state, id, node.hard(), node.log())
+        missing_claim(state, id, node.hard(), node.log())
     })?;
     let lacked = match lacked {
-        Lacked::Entry(at) => format!("that it had {at} on its disk"),
-        Lacked::Vote(epoch) => format!("that it had voted in epoch {}", epoch.0),
-        Lacked::Epoch(epoch) => format!("that it had been in epoch {}", epoch.0),
+        MissingClaim::Entry(at) => format!("that it had {at} on its disk"),
+        MissingClaim::Vote(epoch) => format!("that it had voted in epoch {}", epoch.0),
+        MissingClaim::Epoch(epoch) => format!("that it had been in epoch {}", epoch.0),
     };
     Some(format!(
         "{id} {act}, although it has forgotten {lacked}, which {peer} remembers"
@@ -99,18 +101,23 @@ pub(super) fn has_forgotten(state: &State, node: NodeId) -> bool {
 /// As `has_forgotten`, for a disk with this hard state and log. The disk may lack an entry that a later
 /// leader has replaced.
 pub(crate) fn lacks_claim(state: &State, node: NodeId, hard: HardState, log: &MemLog) -> bool {
-    lacked_claim(state, node, hard, log).is_some()
+    missing_claim(state, node, hard, log).is_some()
 }
 
 /// Something that a replica has claimed, but that its disk lacks.
-enum Lacked {
+enum MissingClaim {
     Entry(EntryId),
     Vote(Epoch),
     Epoch(Epoch),
 }
 
 /// A claim of `node` that `hard` and `log` lack, and the peer that remembers it.
-fn lacked_claim(state: &State, node: NodeId, hard: HardState, log: &MemLog) -> Option<(NodeId, Lacked)> {
+fn missing_claim(
+    state: &State,
+    node: NodeId,
+    hard: HardState,
+    log: &MemLog,
+) -> Option<(NodeId, MissingClaim)> {
     // Without the rollback check, peers remember no claims.
     let is_asked = |peer: &&Arc<Replica>| peer.node().config().limits.recall_attempts > 0;
     state.all().filter(is_asked).find_map(|peer| {
@@ -131,13 +138,13 @@ fn lacked_claim(state: &State, node: NodeId, hard: HardState, log: &MemLog) -> O
                 && (state.replica(node).is_promoted_anew() || !is_member(state, peer.node().id()))
         };
         let lacked = if lacks_entry {
-            Lacked::Entry(durable)
+            MissingClaim::Entry(durable)
         } else if (epoch <= hard.epoch && !lacks_vote) || is_void() {
             return None;
         } else if voted {
-            Lacked::Vote(epoch)
+            MissingClaim::Vote(epoch)
         } else {
-            Lacked::Epoch(epoch)
+            MissingClaim::Epoch(epoch)
         };
         Some((peer.node().id(), lacked))
     })

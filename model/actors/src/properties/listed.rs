@@ -4,7 +4,7 @@
 //! Stateright gets a few invariants by name, and all the others as one property.
 
 use super::witnesses::{self, Seen};
-use super::{FLAGGED, bits, observe, reasons, violated};
+use super::{FLAGGED_BIT, bits, observe, reasons, violated};
 use crate::cluster::Cluster;
 use crate::cluster::listed::{Example, Listed};
 use crate::cluster::state::State;
@@ -12,7 +12,7 @@ use stateright::{Model, Property};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The invariants that have a name by default: those that state the three guarantees.
-const NAMED: [&str; NAMED_MAX] = [
+const NAMED_INVARIANTS: [&str; NAMED_INVARIANTS_MAX] = [
     super::log_matching::PROPERTY.name,
     super::state_machine_safety::PROPERTY.name,
     super::leader_acks_durable::PROPERTY.name,
@@ -25,8 +25,8 @@ const NAMED: [&str; NAMED_MAX] = [
     super::monotonic_reads::PROPERTY.name,
 ];
 
-const NAMED_MAX: usize = 10;
-const SOMETIMES_MAX: usize = 8;
+const NAMED_INVARIANTS_MAX: usize = 10;
+const LISTED_WITNESSES_MAX: usize = 8;
 
 /// Stateright takes plain function pointers, so each property needs a function of its own.
 macro_rules! conditions {
@@ -50,8 +50,13 @@ impl Listed {
     /// Lists these groups of invariants, each as a name and its [`bits`], and one more group for all other
     /// invariants. Groups after the tenth get no name of their own.
     pub fn of_groups(cluster: &Cluster, groups: impl IntoIterator<Item = (&'static str, u64)>) -> Listed {
-        let mut always = Vec::from_iter(groups.into_iter().filter(|(_, bits)| *bits != 0).take(NAMED_MAX));
-        let own = (!cluster.watchers.is_empty()).then_some(("your own properties", FLAGGED));
+        let mut always = Vec::from_iter(
+            groups
+                .into_iter()
+                .filter(|(_, bits)| *bits != 0)
+                .take(NAMED_INVARIANTS_MAX),
+        );
+        let own = (!cluster.watchers.is_empty()).then_some(("your own properties", FLAGGED_BIT));
         let listed = always.iter().chain(&own).fold(0, |all, (_, bits)| all | bits);
         always.push(("every other property", !listed));
         always.extend(own);
@@ -74,7 +79,7 @@ impl Listed {
             Seen::InStep(_) => None,
         });
         Listed {
-            sometimes: examples.take(SOMETIMES_MAX).collect(),
+            sometimes: examples.take(LISTED_WITNESSES_MAX).collect(),
             ..Listed::of_groups(cluster, names.iter().map(|name| (*name, bits(&[name]))))
         }
     }
@@ -86,8 +91,8 @@ impl Listed {
 
     /// The properties, for a cluster or for a model that wraps one.
     pub fn properties<M: PropertyChecker>(&self) -> Vec<Property<M>> {
-        let holds: [Condition<M>; NAMED_MAX + 2] = conditions!(holds: 0 1 2 3 4 5 6 7 8 9 10 11);
-        let shows: [Condition<M>; SOMETIMES_MAX] = conditions!(is_first_example: 0 1 2 3 4 5 6 7);
+        let holds: [Condition<M>; NAMED_INVARIANTS_MAX + 2] = conditions!(holds: 0 1 2 3 4 5 6 7 8 9 10 11);
+        let shows: [Condition<M>; LISTED_WITNESSES_MAX] = conditions!(is_first_example: 0 1 2 3 4 5 6 7);
         let always = self.always.iter().zip(holds);
         let sometimes = self.sometimes.iter().zip(shows);
         always
@@ -109,7 +114,7 @@ impl Listed {
 impl Cluster {
     /// The built-in properties as Stateright sees them.
     pub fn listed(&self) -> &Listed {
-        self.listed.get_or_init(|| Listed::new(self, &NAMED))
+        self.listed.get_or_init(|| Listed::new(self, &NAMED_INVARIANTS))
     }
 
     /// Chooses how the cluster gives Stateright its built-in properties.

@@ -19,7 +19,7 @@ fn why(cluster: &Cluster, state: &State) -> Option<String> {
     }
     let mut acks = leader_acks(state).filter(|ack| !ack.is_disk_lost);
     acks.find_map(|ack| {
-        let place = missing_from(cluster, state, ack)?;
+        let place = where_write_is_missing(cluster, state, ack)?;
         Some(format!(
             "{} acknowledged {} and has it neither {place}",
             ack.node,
@@ -30,7 +30,7 @@ fn why(cluster: &Cluster, state: &State) -> Option<String> {
 
 /// Says where the replica that acknowledged a write lacks it: in memory or on disk. `None` if both have the
 /// write.
-fn missing_from(cluster: &Cluster, state: &State, ack: &Ack) -> Option<&'static str> {
+fn where_write_is_missing(cluster: &Cluster, state: &State, ack: &Ack) -> Option<&'static str> {
     let replica = state.replica(ack.node);
     let node = replica.node();
     let disk = replica.disk();

@@ -161,7 +161,7 @@ const _: () = assert!(
 );
 
 /// The bit for a state that a watcher has flagged, because it violates a user's expression.
-const FLAGGED: u64 = 1 << 63;
+const FLAGGED_BIT: u64 = 1 << 63;
 
 /// The properties that `state` violates, as bits in the order of [`ALL`].
 pub fn violated(cluster: &Cluster, state: &State) -> u64 {
@@ -183,7 +183,7 @@ pub fn observe(cluster: &Cluster, state: &State) -> u64 {
     cluster.observed.violated.set_where(violated.into(), |_| true);
     witnesses::observe_state(cluster, state);
     if state.is_flagged() {
-        violated | FLAGGED
+        violated | FLAGGED_BIT
     } else {
         violated
     }

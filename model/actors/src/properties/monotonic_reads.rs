@@ -16,7 +16,7 @@ fn why(cluster: &Cluster, state: &State) -> Option<String> {
     } else {
         format!(
             "the client has seen {}, and then got a reply from an older state",
-            client.newest_told()
+            client.newest_reported_position()
         )
     })
 }

@@ -14,17 +14,19 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
     source: "Gray and Cheriton, Leases: An Efficient Fault-Tolerant Mechanism for Distributed File Cache \
         Consistency, 1989: a term counts from when it is granted",
     why,
-    holds: |cluster, step| expired_early(cluster, step).is_none() && removed_early(cluster, step).is_none(),
+    holds: |cluster, step| {
+        write_expired_early(cluster, step).is_none() && key_removed_early(cluster, step).is_none()
+    },
 };
 
 fn why(cluster: &Cluster, step: &Step<'_>) -> Option<String> {
-    if let Some(key) = removed_early(cluster, step) {
+    if let Some(key) = key_removed_early(cluster, step) {
         let id = step.action.node();
         return Some(format!(
             "for a waiting request, {id} would remove {key} although that key is not due, or a client has written it again in between"
         ));
     }
-    let (at, accepted_ms) = expired_early(cluster, step)?;
+    let (at, accepted_ms) = write_expired_early(cluster, step)?;
     let id = step.action.node();
     let ttl = cluster.scope.ttl?;
     Some(format!(
@@ -36,7 +38,7 @@ fn why(cluster: &Cluster, step: &Step<'_>) -> Option<String> {
 
 /// Returns a key that a leader's removal for a waiting request would delete before its deadline, or after a
 /// client has written it again. A leader that can expire keys can also remove them out of turn in this way.
-fn removed_early(cluster: &Cluster, step: &Step<'_>) -> Option<Bytes> {
+fn key_removed_early(cluster: &Cluster, step: &Step<'_>) -> Option<Bytes> {
     let Action::Expire { node } = step.action else {
         return None;
     };
@@ -65,7 +67,7 @@ fn removed_early(cluster: &Cluster, step: &Step<'_>) -> Option<Bytes> {
 }
 
 /// A write that the step expires too early, and what the leader's clock showed when it accepted that write.
-fn expired_early(cluster: &Cluster, step: &Step<'_>) -> Option<(EntryId, u64)> {
+fn write_expired_early(cluster: &Cluster, step: &Step<'_>) -> Option<(EntryId, u64)> {
     let (Action::Expire { node }, Some(ttl)) = (step.action, cluster.scope.ttl) else {
         return None;
     };
@@ -78,9 +80,9 @@ fn expired_early(cluster: &Cluster, step: &Step<'_>) -> Option<(EntryId, u64)> {
         let before = Oracle::replay(entries(state, log, expiry.id.index.previous()));
         before.due(time_ms).find_map(|(value, version)| {
             let write = cluster
-                .write_of(value)
+                .write_with_value(value)
                 .filter(|_| version.epoch == expiry.id.epoch)?;
-            let place = History::first_clock(&cluster.scope, version.epoch) + usize::from(write);
+            let place = History::first_accept_time_index(&cluster.scope, version.epoch) + usize::from(write);
             // The client actor's writes have no recorded time: their TTLs all count from 0.
             let accepted_ms = *state.history.accepted_at_ms.get(place).unwrap_or(&0);
             (clock_ms < accepted_ms + u64::from(ttl)).then_some((*version, accepted_ms))

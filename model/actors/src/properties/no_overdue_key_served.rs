@@ -36,10 +36,10 @@ fn why(cluster: &Cluster, state: &State) -> Option<String> {
 /// Each kind of request that would show or extend a key whose deadline has passed at `now_ms`.
 pub fn requests_on_overdue_keys(node: &MemNode, now_ms: u64) -> impl Iterator<Item = RequestBody> {
     let overdue = node.store().deadlines().due(now_ms, usize::MAX);
-    overdue.into_iter().flat_map(|key| requests_on(node, &key))
+    overdue.into_iter().flat_map(|key| requests_on_key(node, &key))
 }
 
-fn requests_on(node: &MemNode, key: &Bytes) -> [RequestBody; 9] {
+fn requests_on_key(node: &MemNode, key: &Bytes) -> [RequestBody; 9] {
     let version = node.store().version(key);
     let key = || key.clone();
     let seen = EntryId::ZERO;

@@ -106,7 +106,7 @@ impl Oracle {
     }
 
     /// Describes a key with a TTL that `store` lacks although the key is not due yet.
-    pub(crate) fn gone_early(&self, store: &MemStore) -> Option<String> {
+    pub(crate) fn describe_early_expiry(&self, store: &MemStore) -> Option<String> {
         let time = self.clock_ms;
         let mut deadlines = self.deadlines.iter();
         let (key, at) = deadlines.find(|(key, at)| **at > time && !store.data().contains_key(*key))?;

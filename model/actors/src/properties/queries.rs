@@ -44,7 +44,10 @@ pub(super) fn pairs(state: &State) -> impl Iterator<Item = (&MemNode, &MemNode)>
 /// The last group that any replica has committed, with the index of its entry. It counts even if all replicas
 /// have restarted since, and no longer know that it is committed.
 pub(super) fn last_committed_group(state: &State) -> Option<(Index, Members)> {
-    state.all().filter_map(|replica| replica.has_committed()).max()
+    state
+        .all()
+        .filter_map(|replica| replica.last_known_committed_group())
+        .max()
 }
 
 pub(super) fn last_committed_members(state: &State) -> Members {

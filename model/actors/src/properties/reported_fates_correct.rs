@@ -17,7 +17,7 @@ pub(super) const PROPERTY: Property = Property {
 };
 
 fn why(cluster: &Cluster, state: &State) -> Option<String> {
-    listed_entries(state).find_map(|id| nodes(state).find_map(|node| wrong_fate(cluster, state, node, id)))
+    known_entry_ids(state).find_map(|id| nodes(state).find_map(|node| wrong_fate(cluster, state, node, id)))
 }
 
 /// What is wrong with the fate that the replica reports.
@@ -52,7 +52,7 @@ fn wrong_fate(cluster: &Cluster, state: &State, node: &MemNode, id: EntryId) -> 
 
 /// Every entry in a log, in memory or on a disk, every entry that a log has dropped, and every acknowledged
 /// one.
-fn listed_entries(state: &State) -> impl Iterator<Item = EntryId> {
+fn known_entry_ids(state: &State) -> impl Iterator<Item = EntryId> {
     let logs = move || {
         nodes(state)
             .map(MemNode::log)

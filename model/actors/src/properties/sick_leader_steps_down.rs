@@ -17,7 +17,7 @@ pub(super) const PROPERTY: StepProperty = StepProperty {
         !matches!(before.node().role(), Role::Leader(_))
             || (after.node().leader().is_none()
                 && after.node().hard() == before.node().hard()
-                && untold_write(step).is_none())
+                && unanswered_write(step).is_none())
     },
 };
 
@@ -30,15 +30,15 @@ fn why(_: &Cluster, step: &Step<'_>) -> Option<String> {
     } else if after.node().hard() != before.node().hard() {
         "has changed its epoch or its vote".to_owned()
     } else {
-        let at = EntryId::new(epoch, untold_write(step)?);
+        let at = EntryId::new(epoch, unanswered_write(step)?);
         format!("has not told the client of {at} that the fate of that write is unknown")
     };
     Some(format!("{id} had to step down, and {harm}"))
 }
 
 /// The index of a pending write whose client the step does not tell that the write's fate is unknown.
-fn untold_write(step: &Step<'_>) -> Option<Index> {
-    let (Role::Leader(leadership), _) = step.roles()? else {
+fn unanswered_write(step: &Step<'_>) -> Option<Index> {
+    let (Role::Leader(leadership), _) = step.role_before_and_after()? else {
         return None;
     };
     let is_told = |waiting| {

@@ -46,14 +46,14 @@ pub(super) const ALL: [StepProperty; 16] = [
     dismissed_stays_out::PROPERTY,
 ];
 
-const NO_REASON: &str = "a step on the way here has violated it";
+const DEFAULT_REASON: &str = "a step on the way here has violated it";
 
 /// The violations of `step` and of the steps before it, or `None` if there are none.
 pub(crate) fn violations_after(cluster: &Cluster, step: &Step<'_>) -> Option<StepViolations> {
     let mut violations = step.before.step_violations.as_deref().cloned();
     for (index, property) in ALL.iter().enumerate() {
         if !(property.holds)(cluster, step) {
-            let why = || (property.why)(cluster, step).unwrap_or_else(|| NO_REASON.to_owned());
+            let why = || (property.why)(cluster, step).unwrap_or_else(|| DEFAULT_REASON.to_owned());
             violations
                 .get_or_insert_default()
                 .entry(index)
@@ -63,7 +63,7 @@ pub(crate) fn violations_after(cluster: &Cluster, step: &Step<'_>) -> Option<Ste
     violations
 }
 
-fn why_broken(state: &State, index: usize) -> Option<String> {
+fn violation_reason(state: &State, index: usize) -> Option<String> {
     state.step_violations.as_ref()?.get(&index).cloned()
 }
 
@@ -71,8 +71,8 @@ fn why_broken(state: &State, index: usize) -> Option<String> {
 /// search skips that delivery without building its state.
 pub(crate) fn may_demand_effect(before: &State, action: &Action) -> bool {
     /// How many of [`ALL`] the condition below accounts for. Any further property sees every such delivery.
-    const ACCOUNTED_FOR: usize = 16;
-    ALL.len() != ACCOUNTED_FOR || learner_is_promoted::learner_past_promotion(before, action).is_some()
+    const REVIEWED_PROPERTIES: usize = 16;
+    ALL.len() != REVIEWED_PROPERTIES || learner_is_promoted::learner_past_promotion(before, action).is_some()
 }
 
 impl Property {
@@ -82,7 +82,7 @@ impl Property {
             name: ALL[PLACE].name,
             description: ALL[PLACE].description,
             source: ALL[PLACE].source,
-            why: |_, state| why_broken(state, PLACE),
+            why: |_, state| violation_reason(state, PLACE),
         }
     }
 }
@@ -135,7 +135,8 @@ mod tests {
         }
     }
 
-    /// `ACCOUNTED_FOR` notices a new property. This test is for an edited one, along a few walks of each scope.
+    /// `REVIEWED_PROPERTIES` notices a new property. This test is for an edited one, along a few walks of
+    /// each scope.
     #[test]
     fn no_skipped_delivery_violates_a_step_property() {
         let mut skipped = 0;
@@ -180,7 +181,7 @@ mod tests {
             let mut state = initial.clone();
             state.record_step_violations([(index, "why".to_owned())].into());
             state.update_digest(true);
-            assert_eq!(why_broken(&state, index).as_deref(), Some("why"));
+            assert_eq!(violation_reason(&state, index).as_deref(), Some("why"));
             assert_eq!(state.history.broken, bits);
             assert!(!digests.contains(&state.property_digest()), "{index}");
             digests.push(state.property_digest());

@@ -279,7 +279,7 @@ static ALL: LazyLock<Vec<Subject>> = LazyLock::new(|| {
 
 /// The subjects that a search of `scope` looks for, as bits. They fit in a `u128`, because each subject has a
 /// property of its own.
-pub(crate) fn possible(scope: &Scope) -> u128 {
+pub(crate) fn possible_subject_bits(scope: &Scope) -> u128 {
     let subjects = ALL.iter().rev();
     subjects.fold(0, |bits, subject| {
         bits << 1 | u128::from((subject.is_possible)(scope))

@@ -68,7 +68,9 @@ pub fn wrong_value(cluster: &Cluster, state: &State, id: NodeId, seen: EntryId) 
 /// value of a later write, the reader cannot tell.
 fn misses(cluster: &Cluster, state: &State, node: &MemNode, ack: &Ack) -> bool {
     let found = node.store().get(cluster.key());
-    let shown = found.as_ref().and_then(|found| cluster.write_of(&found.value));
+    let shown = found
+        .as_ref()
+        .and_then(|found| cluster.write_with_value(&found.value));
     let is_older = found.is_some_and(|found| found.version < ack.at);
     shown < Some(ack.write) && (is_older || !has_applied(cluster, state, node, ack))
 }

@@ -12,7 +12,7 @@ const WITH: &str = " with ";
 const BYTES_MAX: usize = 2_000;
 
 /// Keys that a user may try for the size of the cluster. A key of similar spelling would be a wrong hint.
-const CLUSTER_SIZES: [&str; 7] = [
+const CLUSTER_SIZE_KEYS: [&str; 7] = [
     "replicas",
     "replica",
     "servers",
@@ -60,7 +60,7 @@ pub(super) fn parse(text: &str) -> Result<Map<String, Value>, ScopeError> {
 }
 
 /// Normalizes a key, which the user may write in any case, and with `-` for `_`.
-pub(super) fn plain_key(key: &str) -> String {
+pub(super) fn normalize_key(key: &str) -> String {
     key.to_lowercase().replace('-', "_")
 }
 
@@ -68,8 +68,8 @@ pub(super) fn plain_key(key: &str) -> String {
 pub(super) fn set(mut scope: Scope, bounds: Map<String, Value>) -> Result<Scope, ScopeError> {
     let mut fields = scope.fields();
     for (key, value) in bounds {
-        let key = plain_key(&key);
-        if CLUSTER_SIZES.contains(&key.as_str()) {
+        let key = normalize_key(&key);
+        if CLUSTER_SIZE_KEYS.contains(&key.as_str()) {
             return Err(ScopeError(format!(
                 "unknown bound {key:?}: a partition always has three replicas, in the model as in the store. \
                  `moves` and `nodes` add nodes to move them to, and `katakv-model prove` covers every size"
@@ -119,7 +119,7 @@ fn normalize_value(value: Value) -> Value {
         Value::Object(fields) => {
             let fields = fields.into_iter();
             // `Latest` is a variant, and the other keys are fields.
-            let key_of = |key: String| match plain_key(&key) {
+            let key_of = |key: String| match normalize_key(&key) {
                 plain if plain == "latest" => "Latest".to_owned(),
                 plain => plain,
             };
@@ -139,7 +139,7 @@ pub(super) fn text(value: &Value) -> String {
 
 /// Gives the scope a name from which it can be recreated: the name of `root`, and the bounds that differ from
 /// it.
-pub(super) fn renamed(scope: Scope, root: &Scope) -> Scope {
+pub(super) fn with_bounds_in_name(scope: Scope, root: &Scope) -> Scope {
     let root_fields = root.fields();
     let fields = scope.fields();
     let changed = fields.iter().filter(|(key, value)| root_fields[*key] != **value);

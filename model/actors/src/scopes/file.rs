@@ -32,7 +32,7 @@ impl File {
         let unreadable = |error: toml::de::Error| ScopeError(error.to_string());
         let mut plain = toml::Table::new();
         for (key, value) in text.parse::<toml::Table>().map_err(unreadable)? {
-            if plain.insert(bounds::plain_key(&key), value).is_some() {
+            if plain.insert(bounds::normalize_key(&key), value).is_some() {
                 return Err(ScopeError(format!("the key {key:?} is there twice: remove one")));
             }
         }
@@ -48,13 +48,14 @@ pub(super) fn read(path: &Path) -> Result<Scope, ScopeError> {
         ));
     }
     parse(&text, |name| {
-        super::by_name(name).map(|parent| without_claims(super::with_former_bounds(parent, name), &parent))
+        super::by_name(name)
+            .map(|parent| with_generic_description(super::with_former_bounds(parent, name), &parent))
     })
 }
 
 /// Replaces the description and clears the witnesses, because those of `parent` need not be true with other
 /// bounds.
-pub(super) fn without_claims(scope: Scope, parent: &Scope) -> Scope {
+pub(super) fn with_generic_description(scope: Scope, parent: &Scope) -> Scope {
     let root = super::root(parent).name;
     Scope {
         description: format!("The scope `{root}` with other bounds.").leak(),

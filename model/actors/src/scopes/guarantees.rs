@@ -213,15 +213,15 @@ impl Guarantee {
 
     /// The guarantee's own scopes, and then the shared ones.
     pub fn all_scopes(&self) -> Vec<Scope> {
-        self.scope_names().map(built_in).collect()
+        self.scope_names().map(built_in_scope).collect()
     }
 
     /// The guarantee's scopes without the shared ones.
     pub fn own_scopes(&self) -> Vec<Scope> {
-        self.scopes.iter().copied().map(built_in).collect()
+        self.scopes.iter().copied().map(built_in_scope).collect()
     }
 }
 
-fn built_in(name: &str) -> Scope {
+fn built_in_scope(name: &str) -> Scope {
     super::find(name).expect("a guarantee names built-in scopes")
 }

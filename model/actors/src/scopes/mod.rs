@@ -61,14 +61,14 @@ const FILES: &[(&str, &str)] = &files! {
 static ALL: LazyLock<Vec<Scope>> = LazyLock::new(|| {
     let mut all: Vec<Scope> = Vec::new();
     for (name, text) in FILES {
-        let earlier = |name: &str| Ok(among(&all, name).expect("it comes earlier"));
+        let earlier = |name: &str| Ok(find_scope_in(&all, name).expect("it comes earlier"));
         let scope = file::parse(text, earlier).unwrap_or_else(|error| panic!("{name}.toml: {error}"));
         all.push(Scope { name, ..scope });
     }
     all
 });
 
-fn among(scopes: &[Scope], name: &str) -> Option<Scope> {
+fn find_scope_in(scopes: &[Scope], name: &str) -> Option<Scope> {
     let mut scopes = scopes.iter().chain([&Scope::BASE, &sandbox::SCOPE]);
     scopes
         .find(|scope| scope.name.eq_ignore_ascii_case(name))
@@ -143,7 +143,7 @@ pub fn by_name(name: &str) -> Result<Scope, ScopeError> {
             "{root} is a set of scopes, and one scope is needed here. `katakv-model scopes` lists them"
         )));
     }
-    with(among(&ALL, root.trim()).ok_or_else(unknown)?, bounds)
+    with(find_scope_in(&ALL, root.trim()).ok_or_else(unknown)?, bounds)
 }
 
 /// The scope with other `bounds`, such as `writes=3,levels=[leader,all]`.
@@ -156,8 +156,8 @@ pub fn with(scope: Scope, bounds: &str) -> Result<Scope, ScopeError> {
     if changed.fields() == scope.fields() {
         return Ok(changed);
     }
-    Ok(bounds::renamed(
-        file::without_claims(changed, &scope),
+    Ok(bounds::with_bounds_in_name(
+        file::with_generic_description(changed, &scope),
         &root(&scope),
     ))
 }
@@ -177,18 +177,18 @@ pub fn of_program(scope: Scope) -> Result<Scope, ScopeError> {
     Ok(if is_as_named {
         scope
     } else {
-        file::without_claims(scope, &scope)
+        file::with_generic_description(scope, &scope)
     })
 }
 
 /// Renames the scope so that [`find`] can recreate it, whichever fields a program has changed.
 pub fn with_full_name(scope: Scope) -> Scope {
-    bounds::renamed(scope, &root(&scope))
+    bounds::with_bounds_in_name(scope, &root(&scope))
 }
 
 /// The built-in scope that this one comes from.
 fn root(scope: &Scope) -> Scope {
-    among(&ALL, scope.root_name()).unwrap_or(Scope::BASE)
+    find_scope_in(&ALL, scope.root_name()).unwrap_or(Scope::BASE)
 }
 
 /// The scope that a user has named, or written into a file, with other `bounds` if there are any.
@@ -203,5 +203,5 @@ pub fn chosen(name_or_file: &str, bounds: &str) -> Result<Scope, ScopeError> {
         return with(by_name(name_or_file)?, bounds);
     }
     let scope = file::read(path).map_err(|error| ScopeError(format!("{name_or_file}: {error}")))?;
-    with(bounds::renamed(scope, &root(&scope)), bounds)
+    with(bounds::with_bounds_in_name(scope, &root(&scope)), bounds)
 }

@@ -28,7 +28,7 @@ pub(super) fn with(scope: Scope, firsts: &[Scope], text: &str) -> Result<(Scope,
     let mut given = Vec::new();
     let mut remarks = Vec::new();
     for (key, value) in bounds::parse(text)? {
-        let key = bounds::plain_key(&key);
+        let key = bounds::normalize_key(&key);
         // A budget above that of a guarantee's first scope asks for a larger search, so it must not lower
         // this scope's budget.
         let count = value.as_u64();

@@ -61,5 +61,5 @@ pub fn playable(scope: Scope) -> Scope {
         playable.reads = raised(scope.reads);
         playable.writes = playable.writes_max() - scope.transactions;
     }
-    bounds::renamed(playable, &SCOPE)
+    bounds::with_bounds_in_name(playable, &SCOPE)
 }

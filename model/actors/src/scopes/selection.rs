@@ -117,7 +117,11 @@ impl Selection {
         as_searched: impl Fn(Scope) -> Scope,
     ) -> Result<Selection, ScopeError> {
         let changed = self.apply(bounds)?;
-        let given = Vec::from_iter(bounds::parse(bounds)?.keys().map(|key| bounds::plain_key(key)));
+        let given = Vec::from_iter(
+            bounds::parse(bounds)?
+                .keys()
+                .map(|key| bounds::normalize_key(key)),
+        );
         let mut scopes_by_key = BTreeMap::<_, Vec<&str>>::new();
         for scope in &changed {
             let fields = scope.fields();

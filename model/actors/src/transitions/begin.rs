@@ -33,7 +33,7 @@ impl Cluster {
             rules,
             observed: Observed::default(),
             wanted_witnesses: witnesses::bits(scope.shows.iter().copied()),
-            possible_subjects: subjects::possible(&scope),
+            possible_subjects: subjects::possible_subject_bits(&scope),
             checks_refinement: false,
             release: Release {
                 starts: Starts::of(&scope),
@@ -127,8 +127,8 @@ impl Cluster {
                 .next_drain_step(&state)
                 .map(|(action, _)| action)
                 .or_else(|| registers.then_some(Action::Register { node: NodeId(0) }))
-                .or_else(|| self.towards_stage(&state))
-                .or_else(|| self.towards_moved(&state))
+                .or_else(|| self.next_action_to_stage(&state))
+                .or_else(|| self.next_action_to_finish_moves(&state))
                 .filter(|_| !self.is_at_stage(&state) && steps.len() < PRELUDE_STEPS_MAX);
         }
         (steps, state)

@@ -4,8 +4,8 @@ use crate::cluster::Cluster;
 use crate::cluster::action::Action;
 use crate::cluster::state::State;
 use crate::properties::entry_at;
-use crate::world::client::FIRST_READ;
-use crate::world::client_history::{ClientHistory, READERS};
+use crate::world::client::SESSION_READ_ID_BASE;
+use crate::world::client_history::{ClientHistory, LINEARIZABLE_READ_ID_BASE};
 use katakv_core::{AckLevel, Effect, EntryId, Op, Reply};
 use std::collections::BTreeSet;
 
@@ -52,10 +52,12 @@ impl Cluster {
                         client_history(next).write_ends(write);
                     }
                 }
-                Reply::Value { value, version, .. } if (READERS..FIRST_READ).contains(&request.0) => {
+                Reply::Value { value, version, .. }
+                    if (LINEARIZABLE_READ_ID_BASE..SESSION_READ_ID_BASE).contains(&request.0) =>
+                {
                     let write = match (0..writes).all(|write| self.is_put_or_delete(write)) {
-                        true => value.as_ref().and_then(|value| self.write_of(value)),
-                        false => version.and_then(|version| self.write_at(next, action, version)),
+                        true => value.as_ref().and_then(|value| self.write_with_value(value)),
+                        false => version.and_then(|version| self.write_in_entry(next, action, version)),
                     };
                     client_history(next).read_ends(request.0, write);
                 }
@@ -66,7 +68,7 @@ impl Cluster {
 
     /// The number of the write in the entry `at`, according to the log of the replica at which `action`
     /// happens.
-    fn write_at(&self, state: &State, action: &Action, at: EntryId) -> Option<u8> {
+    fn write_in_entry(&self, state: &State, action: &Action, at: EntryId) -> Option<u8> {
         let entry = entry_at(state, state.replica(action.node()).node().log(), at.index)?;
         let mut writes = 0..state.history.levels.len() as u8;
         writes.find(|write| entry.payload.ops().iter().any(|op| self.is_op_of(op, *write)))

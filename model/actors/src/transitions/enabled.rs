@@ -5,7 +5,7 @@ use crate::cluster::Cluster;
 use crate::cluster::action::{Action, ControlInput};
 use crate::cluster::state::State;
 use crate::world::client::{CLIENT, Client, RequestKind, SECOND_CLIENT};
-use crate::world::client_history::READERS;
+use crate::world::client_history::LINEARIZABLE_READ_ID_BASE;
 use crate::world::disk::DAMAGE_DEPTH;
 use crate::world::history::History;
 use crate::world::losses::Loss;
@@ -33,7 +33,7 @@ impl Cluster {
             if self.scope.losses.0 > 0 {
                 actions.extend(
                     replica
-                        .learns_bootstrap()
+                        .bootstrap_facts()
                         .map(ControlInput::Start)
                         .map(|input| Action::Ask { node, input }),
                 );
@@ -86,7 +86,7 @@ impl Cluster {
         }
         let is_reading = state
             .clients()
-            .any(|it| it.awaited.is_some_and(|id| id.0 >= READERS));
+            .any(|it| it.awaited.is_some_and(|id| id.0 >= LINEARIZABLE_READ_ID_BASE));
         if late.contains(&next) && !is_reading {
             for leader in state.all().filter(|replica| replica.node().serving()) {
                 let node = leader.node().id();
@@ -127,7 +127,7 @@ impl Cluster {
 
     fn may_fire(&self, replica: &Replica, timer: Timer, history: &History) -> bool {
         let has_budget = match timer {
-            Timer::Election if self.only_asks(replica) => {
+            Timer::Election if self.only_asks_if_removed(replica) => {
                 history.pre_votes < self.scope.pre_votes && !replica.node().is_empty_learner()
             }
             Timer::Election => {
@@ -241,7 +241,7 @@ impl Cluster {
         let (Some(client), Some(script)) = (state.client(), &self.scope.client) else {
             return false;
         };
-        match (client.next_kind(self.workload()), state.router()) {
+        match (client.next_request_kind(self.workload()), state.router()) {
             (None, _) => false,
             _ if state.history.writes() < self.scope.first_client_write().into() => false,
             (Some(RequestKind::SessionRead), _) => sent_reads(state) < script.reads,

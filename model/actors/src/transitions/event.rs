@@ -4,7 +4,7 @@ use crate::cluster::action::Action;
 use crate::cluster::state::State;
 use crate::cluster::{Cluster, OTHER_KEY};
 use crate::transitions::idempotent::FIRST_REGISTRATION;
-use crate::world::client_history::READERS;
+use crate::world::client_history::LINEARIZABLE_READ_ID_BASE;
 use crate::world::replica::Event;
 use katakv_core::{Condition, Input, Log, Op, Request, RequestBody, RequestId, Transaction};
 
@@ -79,7 +79,7 @@ impl Cluster {
                 let reads = history.client_history.as_ref().map_or(0, |it| it.reads);
                 let key = self.key().clone();
                 vec![request(
-                    READERS + u64::from(reads),
+                    LINEARIZABLE_READ_ID_BASE + u64::from(reads),
                     RequestBody::LinearizableRead { key },
                 )]
             }

@@ -13,11 +13,11 @@ use crate::world::replica::Replica;
 use katakv_core::{EntryId, Epoch, HardState, Index, Log, MemStore, NodeId, Timer};
 use katakv_policy::faults::{FaultClass, survives};
 
-const ONE_DISK: &str =
+const ONE_DISK_ASSUMPTION: &str =
     "no disk is lost or goes back until the replica that lost the last one is a voter again";
-const PEERS_RUN: &str = "while a disk has gone back unnoticed, no other replica restarts";
-const PEERS_ANSWER: &str = "while a disk has gone back unnoticed, every other replica answers";
-const ONE_BOOTSTRAP: &str = "a node that has lost its disk does not bootstrap its cluster again";
+const PEERS_RUN_ASSUMPTION: &str = "while a disk has gone back unnoticed, no other replica restarts";
+const PEERS_ANSWER_ASSUMPTION: &str = "while a disk has gone back unnoticed, every other replica answers";
+const ONE_BOOTSTRAP_ASSUMPTION: &str = "a node that has lost its disk does not bootstrap its cluster again";
 
 impl Cluster {
     /// Whether `action` stays within the assumptions about faults in `state`. If it is a fault, the scope
@@ -38,7 +38,7 @@ impl Cluster {
             loss: Loss::Latest(records),
             ..
         } = *action
-            && !may_go_back(state, node, records)
+            && !may_roll_back_disk(state, node, records)
         {
             return false;
         }
@@ -62,15 +62,17 @@ impl Cluster {
                     && is_replaced_and_empty(state, node)
                     && overlaps(node, FaultClass::LostDisk) =>
             {
-                Some(ONE_DISK)
+                Some(ONE_DISK_ASSUMPTION)
             }
-            Action::Crash { node, .. } => overlaps(node, FaultClass::Restart).then_some(PEERS_RUN),
+            Action::Crash { node, .. } => overlaps(node, FaultClass::Restart).then_some(PEERS_RUN_ASSUMPTION),
             Action::Lose { node, loss } => match loss {
                 Loss::Disk | Loss::Record | Loss::ALL_RECORDS => {
-                    overlaps(node, FaultClass::LostDisk).then_some(ONE_DISK)
+                    overlaps(node, FaultClass::LostDisk).then_some(ONE_DISK_ASSUMPTION)
                 }
-                Loss::Latest(_) if overlaps(node, FaultClass::OldDisk) => Some(ONE_DISK),
-                Loss::Latest(records) => (!peers_kept_running(state, node, records)).then_some(PEERS_RUN),
+                Loss::Latest(_) if overlaps(node, FaultClass::OldDisk) => Some(ONE_DISK_ASSUMPTION),
+                Loss::Latest(records) => {
+                    (!peers_kept_running(state, node, records)).then_some(PEERS_RUN_ASSUMPTION)
+                }
             },
             Action::Timeout {
                 node,
@@ -79,14 +81,14 @@ impl Cluster {
                 let replica = state.replica(node).node();
                 // In the server, too, such a replica gets no timeouts: `Bootstrap::lets_new_replicas_go_on`.
                 if replica.is_new() && state.history.has_lost_disk(node) {
-                    return Some(ONE_BOOTSTRAP);
+                    return Some(ONE_BOOTSTRAP_ASSUMPTION);
                 }
                 let mut silent = replica.unanswered().filter(|_| replica.checks_rollback());
                 silent
                     .any(|peer| {
                         overlaps(peer, FaultClass::Silence) || may_get_forgotten_claim(state, node, peer)
                     })
-                    .then_some(PEERS_ANSWER)
+                    .then_some(PEERS_ANSWER_ASSUMPTION)
             }
             _ => None,
         }
@@ -136,12 +138,12 @@ fn may_get_forgotten_claim(state: &State, node: NodeId, peer: NodeId) -> bool {
 /// - The disk loses the first record of a rebuild. Without that record it is just an empty disk.
 /// - The node is a joining one, and nothing is committed yet. Nodes are added only to a running cluster.
 /// - The store no longer fits the log. Such a node refuses to start, which counts as a damaged record.
-fn may_go_back(state: &State, node: NodeId, records: u8) -> bool {
+fn may_roll_back_disk(state: &State, node: NodeId, records: u8) -> bool {
     if node >= JOINING && state.all().all(|replica| replica.node().commit() == Index::ZERO) {
         return false;
     }
     Loss::Latest(records) == Loss::ALL_RECORDS
-        || restarted_without(state.replica(node), records).is_some_and(|restarted| {
+        || node_after_rollback(state.replica(node), records).is_some_and(|restarted| {
             (restarted.hard().vote != Some(node) || peer_knows_lost_entries(state, &restarted))
                 && !(state.history.is_rebuilding(node) && restarted.membership().is_voter())
         })
@@ -149,7 +151,7 @@ fn may_go_back(state: &State, node: NodeId, records: u8) -> bool {
 
 /// The node that `replica` would restart as without its last synced `records`. The store goes back as far as
 /// the log allows.
-fn restarted_without(replica: &Replica, records: u8) -> Option<MemNode> {
+fn node_after_rollback(replica: &Replica, records: u8) -> Option<MemNode> {
     let earlier = replica.disk().before(records)?;
     let config = *replica.node().config();
     let start = |store| earlier.clone().finish(config, store, &mut Vec::new()).ok();

@@ -22,7 +22,7 @@ impl Cluster {
         let mut ask = |input| actions.push(Action::Ask { node, input });
         // A node may hear from any other node that the layout has changed, or may never hear it.
         if replica.node().is_new() && state.all().any(|other| other.node().committed_group().is_some()) {
-            let facts = replica.learns_of_change();
+            let facts = replica.member_change_facts();
             facts.map(ControlInput::Start).for_each(&mut ask);
         }
         // Only with more than four nodes must a replica ask other nodes whether it was removed. With four,
@@ -59,7 +59,7 @@ impl Cluster {
 
     /// Whether this replica's election timer only makes it ask if it is still a member. `pre_votes` bounds
     /// such timeouts.
-    pub(crate) fn only_asks(&self, replica: &Replica) -> bool {
+    pub(crate) fn only_asks_if_removed(&self, replica: &Replica) -> bool {
         let node = replica.node();
         self.scope.moves > 0 && !(node.membership().is_voter() && node.members().counts(node.id()))
     }
@@ -75,7 +75,7 @@ impl Cluster {
     }
 
     /// The prelude's next action towards the scope's stage, when no message is in flight.
-    pub(super) fn towards_stage(&self, state: &State) -> Option<Action> {
+    pub(super) fn next_action_to_stage(&self, state: &State) -> Option<Action> {
         self.scope.stage?;
         let node = MEMBERS[0];
         let from = NodeId(self.scope.leaving[0]);
@@ -90,7 +90,7 @@ impl Cluster {
     }
 
     /// The prelude's next action towards finishing the scope's `moved` moves, when no message is in flight.
-    pub(super) fn towards_moved(&self, state: &State) -> Option<Action> {
+    pub(super) fn next_action_to_finish_moves(&self, state: &State) -> Option<Action> {
         let leader = state
             .all()
             .map(|replica| replica.node())

@@ -21,7 +21,7 @@ use crate::cluster::step::{Step, Transition};
 use crate::properties;
 use crate::world::client::{CLIENT, SECOND_CLIENT};
 use crate::world::network::{Envelope, Msg, NetworkKind, address};
-use crate::world::nodes::IDS;
+use crate::world::nodes::NODE_ID_SLOTS;
 use crate::world::replica::DynRules;
 use katakv_core::{Epoch, Message};
 use stateright::actor;
@@ -35,11 +35,11 @@ impl Cluster {
             Action::Deliver { from, to, msg } => Some(before.network().find(*from, *to, msg)?),
             _ => None,
         };
-        self.perform_taking(before, action, taken)
+        self.perform_with_envelope(before, action, taken)
     }
 
     /// As [`Cluster::perform`], but the caller chooses the message `taken` that a delivery takes.
-    pub(super) fn perform_taking(
+    pub(super) fn perform_with_envelope(
         &self,
         before: &State,
         action: &Action,
@@ -69,7 +69,7 @@ impl Cluster {
             (None, _) => actors.after_event(&before.actors, action.node(), &self.event(before, action)),
         };
         if self.scope.router.is_some() {
-            actors.relay(next)
+            actors.deliver_local_message(next)
         } else {
             next
         }
@@ -91,7 +91,7 @@ impl Cluster {
             let next = self.perform(&state, action).expect("the prefix is possible");
             before = Some(std::mem::replace(&mut state, next.state));
         }
-        self.check_origin(&mut state, before.as_ref().zip(self.prefix.last()));
+        self.check_start_state(&mut state, before.as_ref().zip(self.prefix.last()));
         state
     }
 
@@ -122,7 +122,7 @@ impl Cluster {
         }
         if let Action::Deliver { msg, .. } = action
             && self.scope.network == NetworkKind::Duplicating
-            && msg.is_of_write()
+            && msg.is_write_or_its_reply()
             && !self.release.repeats_writes
         {
             // Do not repeat a write: each copy would be one more write, outside every budget. `retries`
@@ -165,7 +165,7 @@ impl Action {
     pub fn of_stateright(&self, state: &State, taken: Option<&Arc<Envelope>>) -> Option<ActorAction> {
         let (actor, wakeup) = match *self {
             Action::Deliver { .. } => {
-                let actor::Envelope { src, dst, msg } = Arc::clone(taken?).addressed();
+                let actor::Envelope { src, dst, msg } = Arc::clone(taken?).into_stateright();
                 return Some(ActorAction::Deliver { src, dst, msg });
             }
             Action::Timeout { node, timer } => (node, Wakeup::Timer(timer)),
@@ -193,8 +193,8 @@ fn drop_abandoned_reads(before: &State, next: &mut State) {
 
 fn drop_dead_messages(rules: &DynRules, next: &mut State) {
     let has_moves = next.has_joining_nodes();
-    let mut answers_appends = [false; IDS];
-    let mut durable = [Epoch::ZERO; IDS];
+    let mut answers_appends = [false; NODE_ID_SLOTS];
+    let mut durable = [Epoch::ZERO; NODE_ID_SLOTS];
     for replica in next.all() {
         let node = replica.node();
         durable[usize::from(node.id().0)] = replica.disk().hard().epoch;

@@ -29,7 +29,7 @@ impl Cluster {
             }
         }
         if node != CLIENT && self.scope.compactions > 0 {
-            record_dropped(next, before.replica(node), effects);
+            record_dropped_entries(next, before.replica(node), effects);
         }
         if node != CLIENT && next.history.is_rebuilding(node) && is_voter_again(next, node) {
             next.history_mut().rebuilding &= !(1 << node.0);
@@ -117,7 +117,7 @@ impl Cluster {
                 Timer::Heartbeat => history.heartbeats += 1,
                 Timer::Election => {
                     let replica = before.replica(node);
-                    let only_asks = self.only_asks(replica) || self.asks_as_learner(replica);
+                    let only_asks = self.only_asks_if_removed(replica) || self.asks_as_learner(replica);
                     history.pre_votes += u8::from(self.scope.limits.pre_vote || only_asks);
                 }
             },
@@ -199,7 +199,7 @@ fn record_clock(scope: &Scope, before: &State, next: &mut State, action: &Action
     let [old, new] = [before, &*next].map(|state| state.replica(action.node()));
     if new.node().log().last() > old.node().log().last() {
         let clock_ms = old.clock_ms();
-        let first = History::first_clock(scope, old.node().epoch());
+        let first = History::first_accept_time_index(scope, old.node().epoch());
         let clocks_ms = &mut next.history_mut().accepted_at_ms;
         clocks_ms.resize(clocks_ms.len().max(first + writes.end), 0);
         clocks_ms[first..][writes].fill(clock_ms);
@@ -207,7 +207,7 @@ fn record_clock(scope: &Scope, before: &State, next: &mut State, action: &Action
 }
 
 /// Keeps the entries that a replica's log has dropped, or that a snapshot it sends stands for.
-fn record_dropped(next: &mut State, before: &Replica, effects: &[Effect]) {
+fn record_dropped_entries(next: &mut State, before: &Replica, effects: &[Effect]) {
     let dropped = next.replica(before.node().id()).node().log().compacted().index;
     let sent = effects.iter().filter_map(|effect| match effect {
         Effect::Send {
@@ -218,7 +218,7 @@ fn record_dropped(next: &mut State, before: &Replica, effects: &[Effect]) {
     });
     let to = sent.fold(dropped, Ord::max);
     if to.0 as usize > next.history.dropped.len() {
-        next.history_mut().keep_dropped(before.node().log(), to);
+        next.history_mut().keep_dropped_entries(before.node().log(), to);
     }
 }
 

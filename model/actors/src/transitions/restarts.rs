@@ -28,7 +28,7 @@ impl Cluster {
                 msg: Msg::Peer(message),
                 ..
             } if message.is_question() && before.has(|it| it.late != Late::default()) => {
-                self.asked(before, taken?, message, sent)
+                self.in_flight_after_question(before, taken?, message, sent)
             }
             _ => return None,
         };
@@ -51,10 +51,14 @@ impl Cluster {
                 late.restarts = late.restarts.saturating_add((envelope.from == node).into());
                 late.is_for_earlier_start |= envelope.to == node && envelope.is_answer();
                 if late != envelope.late {
-                    *envelope = envelope.delayed(late);
+                    *envelope = envelope.marked_late(late);
                 }
             }
-            self.drop_refused(&mut envelopes, node, &Incarnations::new(Late::PRESENT));
+            self.drop_refused(
+                &mut envelopes,
+                node,
+                &Incarnations::new(Late::CURRENT_INCARNATION),
+            );
         }
         envelopes.extend_from_slice(sent);
         envelopes
@@ -62,7 +66,7 @@ impl Cluster {
 
     /// The messages in flight after the rollback check's `question` in `taken` is delivered. The answer is
     /// addressed to the start of the node that has asked.
-    fn asked(
+    fn in_flight_after_question(
         &self,
         before: Network<'_>,
         taken: &Arc<Envelope>,
@@ -70,7 +74,7 @@ impl Cluster {
         sent: &[Arc<Envelope>],
     ) -> Vec<Arc<Envelope>> {
         let Envelope { from, to, late, .. } = **taken;
-        let mut receiver = Incarnations::new(Late::PRESENT);
+        let mut receiver = Incarnations::new(Late::CURRENT_INCARNATION);
         receiver.deliver(from, late.envelope(), question);
         let mut envelopes = Vec::from_iter(before.sorted().into_iter().cloned());
         if before.kind() != NetworkKind::Duplicating {
@@ -78,14 +82,18 @@ impl Cluster {
             envelopes.remove(place.expect("it was in flight"));
         }
         self.drop_refused(&mut envelopes, to, &receiver);
-        let is_from_earlier_start = receiver.addressee(from) != Some(Late::PRESENT);
+        let is_from_earlier_start = receiver.addressee(from) != Some(Late::CURRENT_INCARNATION);
         envelopes.extend(sent.iter().map(|envelope| {
-            envelope.delayed(Late {
+            envelope.marked_late(Late {
                 restarts: 0,
                 is_for_earlier_start: is_from_earlier_start && envelope.is_answer(),
             })
         }));
-        self.drop_refused(&mut envelopes, from, &Incarnations::new(Late::PRESENT));
+        self.drop_refused(
+            &mut envelopes,
+            from,
+            &Incarnations::new(Late::CURRENT_INCARNATION),
+        );
         envelopes
     }
 
@@ -154,7 +162,8 @@ mod tests {
             for action in &actions {
                 let messages = takes(&state, action).into_iter();
                 choices += usize::from(messages.len() > 1);
-                let transitions = messages.filter_map(|taken| cluster.perform_taking(&state, action, taken));
+                let transitions =
+                    messages.filter_map(|taken| cluster.perform_with_envelope(&state, action, taken));
                 let states = transitions.map(|transition| transition.state);
                 open.extend(states.filter(|state| seen.insert(state.digest())));
             }

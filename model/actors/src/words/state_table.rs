@@ -77,7 +77,7 @@ pub const ROWS: [Row; 20] = [
         let on_disk = replica.disk().staged();
         let staged = staged.map(|snapshot| format!("snapshot to {} waits for the disk", snapshot.last()));
         let on_disk = on_disk.map(|snapshot| format!("snapshot to {} is on the disk", snapshot.last()));
-        let faults = facts([
+        let faults = texts_of_true_facts([
             (replica.disk().damaged(), "the disk is damaged"),
             (replica.refused(), "has refused an input"),
             (
@@ -214,7 +214,7 @@ impl fmt::Display for Ack {
 }
 
 /// The texts whose condition is true.
-fn facts<const N: usize>(facts: [(bool, &str); N]) -> impl Iterator<Item = String> {
+fn texts_of_true_facts<const N: usize>(facts: [(bool, &str); N]) -> impl Iterator<Item = String> {
     let facts = facts.into_iter().filter(|(is_true, _)| *is_true);
     facts.map(|(_, text)| text.to_owned())
 }
@@ -288,7 +288,7 @@ fn client(client: &Client) -> String {
         in_doubt.unwrap_or_default(),
         client.answered
     );
-    let facts = facts([
+    let facts = texts_of_true_facts([
         (client.wrote, "its first write was acknowledged"),
         (client.has_read, "it has read the written value"),
         (client.saw_lost, "it got LOST"),

@@ -17,8 +17,8 @@
 mod handover;
 mod oracle;
 
-use crate::world::client_history::READERS;
-use crate::world::nodes::IDS;
+use crate::world::client_history::LINEARIZABLE_READ_ID_BASE;
+use crate::world::nodes::NODE_ID_SLOTS;
 use crate::world::replica::DynRules;
 use crate::world::scope::Scope;
 use katakv_core::session::{self, Next, Read, Token};
@@ -31,14 +31,14 @@ use serde::{Deserialize, Serialize};
 pub const CLIENT: NodeId = NodeId(REPLICAS as u8);
 
 /// The second client's id, which is above the ids of all replicas.
-pub const SECOND_CLIENT: NodeId = NodeId(IDS as u8);
+pub const SECOND_CLIENT: NodeId = NodeId(NODE_ID_SLOTS as u8);
 
-/// The base of the request ids of session reads. Linearizable reads count from [`READERS`], and writes from
-/// zero.
-pub(crate) const FIRST_READ: u64 = 1_000;
+/// The base of the request ids of session reads. Linearizable reads count from [`LINEARIZABLE_READ_ID_BASE`],
+/// and writes from zero.
+pub(crate) const SESSION_READ_ID_BASE: u64 = 1_000;
 
 /// The second client's reads are numbered from here.
-pub(crate) const SECOND_CLIENTS_READS: u64 = FIRST_READ + 100;
+pub(crate) const SECOND_CLIENT_READ_ID_BASE: u64 = SESSION_READ_ID_BASE + 100;
 
 /// The request id that marks a handed-over session token. The token travels as an unsolicited reply.
 pub(crate) const TOKEN: RequestId = RequestId(u64::MAX);
@@ -85,14 +85,15 @@ impl Scope {
     pub fn sender_of(&self, request: RequestId) -> Option<NodeId> {
         let script = self.client.as_ref()?;
         let is_read = |first: u64| (first..=first + u64::from(script.reads)).contains(&request.0);
-        let is_linearizable =
-            (READERS..READERS + u64::from(self.linearizable_reads_of_client())).contains(&request.0);
+        let is_linearizable = (LINEARIZABLE_READ_ID_BASE
+            ..LINEARIZABLE_READ_ID_BASE + u64::from(self.linearizable_reads_of_client()))
+            .contains(&request.0);
         let first_write = u64::from(self.first_client_write());
         let is_write = (first_write..first_write + script.writes.len() as u64).contains(&request.0);
-        if is_write || is_linearizable || is_read(FIRST_READ) {
+        if is_write || is_linearizable || is_read(SESSION_READ_ID_BASE) {
             return Some(CLIENT);
         }
-        is_read(SECOND_CLIENTS_READS).then_some(SECOND_CLIENT)
+        is_read(SECOND_CLIENT_READ_ID_BASE).then_some(SECOND_CLIENT)
     }
 }
 
@@ -184,8 +185,10 @@ impl Client {
     }
 
     /// What the client sends next, or `None` if it has to wait or is done.
-    pub(crate) fn next_kind(&self, workload: &Workload) -> Option<RequestKind> {
-        let awaits_leader = self.awaited.is_some_and(|request| request.0 < FIRST_READ);
+    pub(crate) fn next_request_kind(&self, workload: &Workload) -> Option<RequestKind> {
+        let awaits_leader = self
+            .awaited
+            .is_some_and(|request| request.0 < SESSION_READ_ID_BASE);
         if awaits_leader {
             return None;
         }
@@ -204,7 +207,7 @@ impl Client {
 
     /// Makes the first client's next request.
     pub(crate) fn next_request(&mut self, workload: &Workload) -> Request {
-        match self.next_kind(workload) {
+        match self.next_request_kind(workload) {
             Some(RequestKind::Write) => {
                 self.accept_loss(workload.rules);
                 self.reading = None;
@@ -215,11 +218,11 @@ impl Client {
                 self.send(write.into(), RequestBody::Write { op, level })
             }
             Some(RequestKind::LinearizableRead) => {
-                let id = READERS + u64::from(self.sent_linearizable_reads);
+                let id = LINEARIZABLE_READ_ID_BASE + u64::from(self.sent_linearizable_reads);
                 self.sent_linearizable_reads += 1;
                 self.send_read(workload, id, Read::leader_first())
             }
-            Some(RequestKind::SessionRead) | None => self.next_session_read(workload, FIRST_READ),
+            Some(RequestKind::SessionRead) | None => self.next_session_read(workload, SESSION_READ_ID_BASE),
         }
     }
 
@@ -382,12 +385,12 @@ mod tests {
             expires_ms: None,
         };
         let mut client = Client::default();
-        let first = client.next_session_read(&workload, FIRST_READ).id;
+        let first = client.next_session_read(&workload, SESSION_READ_ID_BASE).id;
         for _ in 0..2 {
             client.receive(&workload, first, &reply);
         }
         assert_eq!(client.answered, 1);
-        client.next_session_read(&workload, FIRST_READ);
+        client.next_session_read(&workload, SESSION_READ_ID_BASE);
         let waiting = client.clone();
         client.receive(&workload, first, &reply);
         assert_eq!(client, waiting);

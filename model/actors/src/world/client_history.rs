@@ -17,9 +17,9 @@ use std::collections::BTreeMap;
 
 /// The first request id of linearizable reads. A read's request id is also its client id in the history. The
 /// client id of a write is the write's number.
-pub(crate) const READERS: u64 = 500;
+pub(crate) const LINEARIZABLE_READ_ID_BASE: u64 = 500;
 /// The first client id of expiries: each expiry counts as a client, too.
-const EXPIRIES: u64 = 100;
+const EXPIRY_ID_BASE: u64 = 100;
 
 /// One register's history. 0 is the value of an absent key.
 #[derive(Clone, Debug, PartialEq, Hash)]
@@ -73,11 +73,14 @@ impl ClientHistory {
     }
 
     pub(crate) fn expiry_begins(&mut self, expiry: u8) {
-        self.begin(EXPIRIES + u64::from(expiry), RegisterOp::Write(0));
+        self.begin(EXPIRY_ID_BASE + u64::from(expiry), RegisterOp::Write(0));
     }
 
     pub(crate) fn read_begins(&mut self) {
-        self.begin(READERS + u64::from(self.reads), RegisterOp::Read);
+        self.begin(
+            LINEARIZABLE_READ_ID_BASE + u64::from(self.reads),
+            RegisterOp::Read,
+        );
         self.reads += 1;
     }
 
@@ -105,7 +108,7 @@ impl ClientHistory {
             got: got(reader)?,
             writes_before: before
                 .iter()
-                .filter(|it| **it < EXPIRIES)
+                .filter(|it| **it < EXPIRY_ID_BASE)
                 .map(|it| *it as u8)
                 .collect(),
             reads_before: before
@@ -189,7 +192,7 @@ mod tests {
             history.write_begins(0, false);
             history.write_ends(0);
             (1..=20).for_each(|write| history.write_begins(write, false));
-            for (reader, write) in (READERS..).zip(reads) {
+            for (reader, write) in (LINEARIZABLE_READ_ID_BASE..).zip(reads) {
                 history.read_begins();
                 history.read_ends(reader, Some(write));
             }

@@ -85,7 +85,7 @@ impl Disk {
 
     /// Rolls the disk back by `records` synced records, and drops the unsynced ones. Returns what recovery
     /// then finds.
-    pub(crate) fn go_back(&mut self, records: u8) -> Option<Recovery<MemLog>> {
+    pub(crate) fn roll_back(&mut self, records: u8) -> Option<Recovery<MemLog>> {
         self.synced = self.before(records)?.clone();
         self.unsynced.clear();
         self.earlier = Some(VecDeque::new());

@@ -128,7 +128,7 @@ fn contains(set: u8, node: NodeId) -> bool {
 
 impl History {
     /// The index in `accepted_at_ms` at which the times of the leader of `epoch` begin.
-    pub(crate) fn first_clock(scope: &Scope, epoch: Epoch) -> usize {
+    pub(crate) fn first_accept_time_index(scope: &Scope, epoch: Epoch) -> usize {
         match scope.retries {
             0 => 0,
             _ => usize::from(scope.writes + scope.transactions) * epoch.0.saturating_sub(1) as usize,
@@ -177,7 +177,7 @@ impl History {
     }
 
     /// Keeps the entries of `log` up to `to`, which a compaction or a snapshot replaces.
-    pub(crate) fn keep_dropped(&mut self, log: &MemLog, to: Index) {
+    pub(crate) fn keep_dropped_entries(&mut self, log: &MemLog, to: Index) {
         let known = self.dropped.len();
         let more = (to.0 as usize).saturating_sub(known);
         self.dropped

@@ -17,7 +17,7 @@ pub(crate) struct Late {
 
 impl Late {
     /// The incarnation of a node's current start.
-    pub(crate) const PRESENT: Incarnation = Incarnation(0);
+    pub(crate) const CURRENT_INCARNATION: Incarnation = Incarnation(0);
 
     /// What the receiving node knows about the connection and the incarnations of a message that is this
     /// late.

@@ -75,7 +75,7 @@ pub trait Mutation: Send + Sync {
             && question.id == NO_REQUESTER
             && let [Effect::Reply { reply, .. }] = &mut effects[..]
         {
-            answer_as(self, node, &question.body, reply);
+            replace_read_reply(self, node, &question.body, reply);
         }
         self.edit_effects(&input, node, effects);
         if let Some(store) = self.edit_store(&before, node) {
@@ -167,7 +167,12 @@ pub trait Mutation: Send + Sync {
 /// Replaces the `reply` of `step` to a read-only request by the answer of `mutation`.
 /// `step` knows no mutants, so without this only the properties, which call `mutation` directly, would see a
 /// mutant's wrong answer, and no client would.
-fn answer_as(mutation: &(impl Mutation + ?Sized), node: &MemNode, question: &RequestBody, reply: &mut Reply) {
+fn replace_read_reply(
+    mutation: &(impl Mutation + ?Sized),
+    node: &MemNode,
+    question: &RequestBody,
+    reply: &mut Reply,
+) {
     let applied = node.applied();
     match (question, reply) {
         (RequestBody::Read { key, seen }, reply) => {

@@ -6,7 +6,7 @@
 //! In scopes with the rollback check, a restart leaves the node's messages in flight, and marks them as
 //! [`Late`].
 
-use crate::world::client_history::READERS;
+use crate::world::client_history::LINEARIZABLE_READ_ID_BASE;
 use crate::world::digest::{digest, mix};
 use crate::world::late::Late;
 use katakv_core::{Input, Message, NodeId, Refusal, Reply, Request, RequestId};
@@ -28,8 +28,9 @@ pub enum Msg {
 
 impl Msg {
     /// Whether this is a client's write, or the reply to one.
-    pub(crate) fn is_of_write(&self) -> bool {
-        matches!(self, Msg::Request(Request { id, .. }) | Msg::Reply(id, _) if id.0 < READERS)
+    pub(crate) fn is_write_or_its_reply(&self) -> bool {
+        matches!(self, Msg::Request(Request { id, .. }) | Msg::Reply(id, _)
+            if id.0 < LINEARIZABLE_READ_ID_BASE)
     }
 
     /// The input that the message becomes at a replica. `None` for a reply, which goes to no replica.
@@ -83,7 +84,7 @@ impl Envelope {
     }
 
     /// A copy of the envelope that is marked as `late`.
-    pub(crate) fn delayed(&self, late: Late) -> Arc<Envelope> {
+    pub(crate) fn marked_late(&self, late: Late) -> Arc<Envelope> {
         Arc::new(Envelope { late, ..self.clone() })
     }
 
@@ -100,7 +101,7 @@ impl Envelope {
     /// Wraps the envelope in Stateright's addresses. Stateright has one connection for each pair of
     /// addresses, so each earlier start of a node gets a source address of its own, above the addresses of
     /// the actors.
-    pub(crate) fn addressed(self: Arc<Self>) -> actor::Envelope<Arc<Envelope>> {
+    pub(crate) fn into_stateright(self: Arc<Self>) -> actor::Envelope<Arc<Envelope>> {
         actor::Envelope {
             src: Id::from(usize::from(self.late.code()) << u8::BITS | usize::from(self.from.0)),
             dst: address(self.to),
@@ -148,7 +149,7 @@ impl<'a> From<&'a InFlight> for Network<'a> {
 impl<'a> Network<'a> {
     /// A network on which these messages were sent, in this order.
     pub(crate) fn of(kind: NetworkKind, envelopes: impl IntoIterator<Item = Arc<Envelope>>) -> InFlight {
-        let envelopes = envelopes.into_iter().map(Envelope::addressed);
+        let envelopes = envelopes.into_iter().map(Envelope::into_stateright);
         match kind {
             NetworkKind::Ordered => InFlight::new_ordered(envelopes),
             NetworkKind::Unordered => InFlight::new_unordered_nonduplicating(envelopes),

@@ -12,6 +12,6 @@ pub const JOINING: NodeId = NodeId(4);
 pub const NODES: [NodeId; 6] = [NodeId(0), NodeId(1), NodeId(2), JOINING, NodeId(5), NodeId(6)];
 
 /// The length of an array that is indexed by replica id.
-pub(crate) const IDS: usize = NODES.len() + 1;
+pub(crate) const NODE_ID_SLOTS: usize = NODES.len() + 1;
 
-const _: () = assert!(IDS <= 8, "sets of replicas are a `u8`");
+const _: () = assert!(NODE_ID_SLOTS <= 8, "sets of replicas are a `u8`");

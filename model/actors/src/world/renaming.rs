@@ -41,7 +41,7 @@ impl Renaming {
     }
 
     /// The renamings after which the replicas are in the order of their `signatures`.
-    pub(crate) fn sorting(signatures: [u64; REPLICAS]) -> impl Iterator<Item = Renaming> {
+    pub(crate) fn all_that_sort(signatures: [u64; REPLICAS]) -> impl Iterator<Item = Renaming> {
         // Use a bit mask instead of branches: signatures are random, so the processor cannot predict their
         // order.
         let sorts = |renaming: Renaming| {

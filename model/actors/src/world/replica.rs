@@ -16,8 +16,8 @@ use katakv_model_process::panic_guard::catch_panic;
 use katakv_model_proof::refinement::{self, Cause, View};
 use std::sync::Arc;
 
-const CANNOT_RESTART: &str = "cannot restart from its own disk";
-const PANICS: &str = "fails an assertion of the protocol";
+const CANNOT_RESTART_PREFIX: &str = "cannot restart from its own disk";
+const PANIC_PREFIX: &str = "fails an assertion of the protocol";
 
 /// The decisions of the protocol: the correct ones or a mutant's.
 pub type DynRules = dyn Mutation;
@@ -146,12 +146,13 @@ impl Replica {
 
     /// Whether recovery has rejected the replica's disk. A real node would stay down.
     pub fn cannot_restart(&self) -> bool {
-        self.refusal().is_some_and(|why| why.starts_with(CANNOT_RESTART))
+        self.refusal()
+            .is_some_and(|why| why.starts_with(CANNOT_RESTART_PREFIX))
     }
 
     /// Whether the replica has failed an assertion. That would end a real node's process.
     pub fn has_panicked(&self) -> bool {
-        self.refusal().is_some_and(|why| why.starts_with(PANICS))
+        self.refusal().is_some_and(|why| why.starts_with(PANIC_PREFIX))
     }
 
     /// How a step of the replica has departed from the proved protocol. `None` if no step has, or if the
@@ -173,12 +174,12 @@ impl Replica {
 
     /// The last group that the replica knows to be committed, or knew before a restart, with the index of its
     /// entry.
-    pub(crate) fn has_committed(&self) -> Option<(Index, Members)> {
+    pub(crate) fn last_known_committed_group(&self) -> Option<(Index, Members)> {
         let known = self.node.committed_group().map(|group| (group.at, group.members));
         known.max(self.past.forgotten)
     }
 
-    pub(crate) fn view(&self) -> View {
+    pub(crate) fn proof_view(&self) -> View {
         let view = View::of(&self.node, self.disk.synced());
         let has_only_joined =
             !MEMBERS.contains(&self.node.id()) && self.past.rebuild_ids.len() == 1 && self.past.loss == 0;
@@ -191,7 +192,12 @@ impl Replica {
 
     /// Maps the step from this replica to `after` to actions of the proved protocol. Returns `None` for a
     /// step that the proof does not cover, such as an unnoticed disk rollback.
-    pub(crate) fn refines(&self, event: &Event, after: &Replica, effects: &[Effect]) -> refinement::Checked {
+    pub(crate) fn check_refinement(
+        &self,
+        event: &Event,
+        after: &Replica,
+        effects: &[Effect],
+    ) -> refinement::Checked {
         let (input, synced) = match event {
             Event::Input(input @ Input::Synced(count)) => (Some(input), *count as usize),
             Event::Input(input) => (Some(input), 0),
@@ -201,13 +207,20 @@ impl Replica {
                 loss: Loss::Latest(_),
                 ..
             } => return None,
-            Event::Loss { .. } => return refinement::check_rebuild(&self.view(), &after.view(), effects),
+            Event::Loss { .. } => {
+                return refinement::check_rebuild(&self.proof_view(), &after.proof_view(), effects);
+            }
         };
         let synced = &Vec::from_iter(self.disk.unsynced().iter().take(synced).cloned());
-        refinement::check_if_covered(&self.view(), Cause { input, synced }, &after.view(), effects)
+        refinement::check_if_covered(
+            &self.proof_view(),
+            Cause { input, synced },
+            &after.proof_view(),
+            effects,
+        )
     }
 
-    pub(crate) fn departed(mut self, how: &str) -> Replica {
+    pub(crate) fn with_proof_departure(mut self, how: &str) -> Replica {
         self.departure.get_or_insert_with(|| how.into());
         self.with_digests()
     }
@@ -265,7 +278,7 @@ impl Replica {
         let before = self.node.clone();
         if let Err(why) = catch_panic(|| rules.step(&mut self.node, input.clone(), effects)) {
             self.node = before;
-            self.refuse(format!("{PANICS}: {why}"));
+            self.refuse(format!("{PANIC_PREFIX}: {why}"));
         } else if let Membership::Learner { rebuild_id } = self.node.membership() {
             // Detect a new rebuild by its effects too, because it may wrongly reuse the last rebuild id.
             let empties = |effect: &Effect| {
@@ -309,11 +322,11 @@ impl Replica {
         effects: &mut Vec<Effect>,
     ) {
         self.past.has_crashed = self.disk.is_corruptible();
-        self.past.forgotten = self.has_committed();
+        self.past.forgotten = self.last_known_committed_group();
         match found.finish(*self.node.config(), store, effects) {
             Ok(node) => self.node = node,
             // A real node would stay down. The refusal is reported as a violation, so the old state can stay.
-            Err(why) => self.refuse(format!("{CANNOT_RESTART}: {why}")),
+            Err(why) => self.refuse(format!("{CANNOT_RESTART_PREFIX}: {why}")),
         }
         for input in self.first_inputs(&self.node) {
             step(rules.rules(), &mut self.node, Input::Start(input), effects);
@@ -333,8 +346,8 @@ impl Replica {
                 self.disk = Disk::new(config.limits.quarantine, self.disk.is_corruptible());
                 Some(self.disk.crash(0))
             }
-            Loss::Latest(records) => self.disk.go_back(records),
-            Loss::Record if rules.cuts_damage() => self.disk.go_back(DAMAGE_DEPTH),
+            Loss::Latest(records) => self.disk.roll_back(records),
+            Loss::Record if rules.cuts_damage() => self.disk.roll_back(DAMAGE_DEPTH),
             Loss::Record => self.recover_without_snapshot_data(rules),
             Loss::Disk => None,
         };

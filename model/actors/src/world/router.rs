@@ -26,7 +26,7 @@ impl Router {
     }
 
     /// Learns who leads from a reply that passes through.
-    pub(crate) fn learn(&mut self, rules: &DynRules, from: NodeId, reply: &Reply) {
+    pub(crate) fn learn_leader(&mut self, rules: &DynRules, from: NodeId, reply: &Reply) {
         let leader = match reply {
             Reply::Refused(Refusal::NotLeader { leader }) => *leader,
             Reply::Refused(Refusal::TransferringLeadership { to }) => Some(*to),

@@ -78,7 +78,7 @@ impl Replica {
             is_added: !MEMBERS.contains(&id) && past.rebuild_ids.is_empty(),
             names_votes: !past.starts.is_older_cluster,
             first_epoch: Epoch::ZERO,
-            // In any other directory, the node starts with the least that it can know. `learns_bootstrap` may
+            // In any other directory, the node starts with the least that it can know. `bootstrap_facts` may
             // add more.
             joined: if past.is_bootstrap_member {
                 Joined::AsBootstrapMember
@@ -101,7 +101,7 @@ impl Replica {
     /// The inputs that tell a replica with an empty disk that the bootstrap record does not list its
     /// directory. If an older release has bootstrapped the cluster, the replica never gets them, so a search
     /// tries both cases.
-    pub(crate) fn learns_bootstrap(&self) -> impl Iterator<Item = StartFact> {
+    pub(crate) fn bootstrap_facts(&self) -> impl Iterator<Item = StartFact> {
         let startup = Startup {
             joined: Joined::Later,
             ..self.startup()
@@ -113,7 +113,7 @@ impl Replica {
     }
 
     /// What a replica is told once its node has heard that the members of its partition have changed.
-    pub(crate) fn learns_of_change(&self) -> impl Iterator<Item = StartFact> {
+    pub(crate) fn member_change_facts(&self) -> impl Iterator<Item = StartFact> {
         let startup = Startup {
             has_changed: true,
             // The start has already decided whether votes name their log, even in the model of an earlier

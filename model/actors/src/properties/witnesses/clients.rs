@@ -10,18 +10,18 @@ pub(super) const WITNESSES: &[Witness] = &[
     Witness::in_state(
         "the client reads after its write",
         "client reads its writes",
-        |_, state| is_client(state, |client| client.wrote && client.answered > 0),
+        |_, state| client_matches(state, |client| client.wrote && client.answered > 0),
     ),
     Witness::in_state(
         "the router is reset after a put, and the get sees the put",
         "client reads its writes",
-        |_, state| state.history.reset_within_session && is_client(state, |client| client.has_read),
+        |_, state| state.history.reset_within_session && client_matches(state, |client| client.has_read),
     ),
     Witness::in_state(
         "the client reads another client's write twice",
         "monotonic reads",
         |_, state| {
-            is_client(state, |client| {
+            client_matches(state, |client| {
                 !client.wrote && client.has_read && client.answered > 1
             })
         },
@@ -30,23 +30,23 @@ pub(super) const WITNESSES: &[Witness] = &[
         "a position in doubt turns out to be committed",
         "client reads its writes",
         |step| {
-            let in_doubt = |state: &State| is_client(state, |client| client.in_doubt.is_some());
+            let in_doubt = |state: &State| client_matches(state, |client| client.in_doubt.is_some());
             matches!(step.action, Action::Deliver { .. })
                 && in_doubt(step.before)
                 && !in_doubt(&step.transition.state)
         },
     ),
     Witness::in_state("a position in doubt is lost", "no silent loss", |_, state| {
-        is_client(state, |client| client.saw_lost && client.in_doubt.is_some())
+        client_matches(state, |client| client.saw_lost && client.in_doubt.is_some())
     }),
     Witness::in_state("the client gets LOST", "no silent loss", |_, state| {
-        is_client(state, |client| client.saw_lost)
+        client_matches(state, |client| client.saw_lost)
     }),
     Witness::in_step(
         "the client reads a value after LOST",
         "client reads its writes",
         |step| {
-            client_does(step, |before, after| {
+            client_step_matches(step, |before, after| {
                 before.saw_lost && after.answered > before.answered
             })
         },
@@ -55,7 +55,7 @@ pub(super) const WITNESSES: &[Witness] = &[
         "the client falls back from a silent replica",
         "client reads its writes",
         |step| {
-            client_does(step, |before, after| {
+            client_step_matches(step, |before, after| {
                 before.awaited.is_some() && after.sent_reads > before.sent_reads
             })
         },
@@ -64,7 +64,7 @@ pub(super) const WITNESSES: &[Witness] = &[
         "the leader's answer alone ends the client's read",
         "client reads its writes",
         |_, state| {
-            is_client(state, |client| {
+            client_matches(state, |client| {
                 client.wrote && client.answered > 0 && client.sent_reads == 0
             })
         },
@@ -114,14 +114,14 @@ pub(super) const WITNESSES: &[Witness] = &[
     ),
 ];
 
-fn is_client(state: &State, predicate: impl Fn(&Client) -> bool) -> bool {
+fn client_matches(state: &State, predicate: impl Fn(&Client) -> bool) -> bool {
     state.client().is_some_and(predicate)
 }
 
 /// Whether `predicate` holds of the client before and after the step.
-fn client_does(step: &Step<'_>, predicate: impl Fn(&Client, &Client) -> bool) -> bool {
-    is_client(step.before, |before| {
-        is_client(&step.transition.state, |after| predicate(before, after))
+fn client_step_matches(step: &Step<'_>, predicate: impl Fn(&Client, &Client) -> bool) -> bool {
+    client_matches(step.before, |before| {
+        client_matches(&step.transition.state, |after| predicate(before, after))
     })
 }
 

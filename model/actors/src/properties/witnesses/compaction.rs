@@ -12,25 +12,31 @@ pub(super) const WITNESSES: &[Witness] = &[
     Witness::in_state(
         "a session whose token is compacted is answered",
         "compaction keeps the epoch history",
-        |cluster, state| answers_compacted(cluster, state, |answer| answer == SessionRead::Answer),
+        |cluster, state| any_compacted_answer(cluster, state, |answer| answer == SessionRead::Answer),
     ),
     Witness::in_state(
         "a session whose token is compacted gets LOST",
         "compaction keeps the epoch history",
-        |cluster, state| answers_compacted(cluster, state, |answer| matches!(answer, SessionRead::Lost(_))),
+        |cluster, state| {
+            any_compacted_answer(cluster, state, |answer| matches!(answer, SessionRead::Lost(_)))
+        },
     ),
     Witness::in_state(
         "a snapshot waits for the disk",
         "no valid message is refused",
         |_, state| nodes(state).any(|node| node.staged().is_some()),
     ),
-    Witness::in_step("a follower installs a snapshot", "leader completeness", installs),
+    Witness::in_step(
+        "a follower installs a snapshot",
+        "leader completeness",
+        installs_snapshot,
+    ),
     Witness::in_step("a snapshot is stale", "leader completeness", |step| {
-        matches!(step.delivered(), Some((_, _, Message::Snapshot { .. }))) && !installs(step)
+        matches!(step.delivered(), Some((_, _, Message::Snapshot { .. }))) && !installs_snapshot(step)
     }),
     Witness::in_step("a snapshot ends at a conflicting entry", "log matching", |step| {
         step.replica().is_some_and(|(before, _)| {
-            step.bases().any(|base| {
+            step.persisted_bases().any(|base| {
                 let Base::Installed(snapshot) = base else {
                     return false;
                 };
@@ -71,7 +77,7 @@ pub(super) const WITNESSES: &[Witness] = &[
 ];
 
 /// Whether a replica gives a matching answer to a session whose token is in the compacted part of its log.
-fn answers_compacted(cluster: &Cluster, state: &State, is_it: impl Fn(SessionRead) -> bool) -> bool {
+fn any_compacted_answer(cluster: &Cluster, state: &State, is_it: impl Fn(SessionRead) -> bool) -> bool {
     nodes(state).any(|node| {
         let compacted = node.log().compacted().index;
         let mut acks = state.history.acks.iter().filter(|ack| ack.at.index <= compacted);
@@ -80,6 +86,7 @@ fn answers_compacted(cluster: &Cluster, state: &State, is_it: impl Fn(SessionRea
 }
 
 /// Whether a replica installs a snapshot of its leader.
-pub(super) fn installs(step: &Step<'_>) -> bool {
-    step.bases().any(|base| matches!(base, Base::Installed(_)))
+pub(super) fn installs_snapshot(step: &Step<'_>) -> bool {
+    step.persisted_bases()
+        .any(|base| matches!(base, Base::Installed(_)))
 }

@@ -43,7 +43,7 @@ pub(super) const WITNESSES: &[Witness] = &[
         "a leader hears a follower whose disk is busy",
         "a connected leader stays",
         |step| {
-            let Some((Role::Leader(before), Role::Leader(after))) = step.roles() else {
+            let Some((Role::Leader(before), Role::Leader(after))) = step.role_before_and_after() else {
                 return false;
             };
             let mut progress = before.progress.values().zip(after.progress.values());
@@ -63,7 +63,7 @@ pub(super) const WITNESSES: &[Witness] = &[
         "a pre-vote predicts the vote",
         |step| {
             matches!(step.delivered(), Some((_, _, Message::PreVoted { .. })))
-                && matches!(step.roles(), Some((_, Role::Candidate { .. })))
+                && matches!(step.role_before_and_after(), Some((_, Role::Candidate { .. })))
         },
     ),
     Witness::in_step(
@@ -72,7 +72,7 @@ pub(super) const WITNESSES: &[Witness] = &[
         |step| {
             step.delivered().is_some()
                 && matches!(
-                    step.roles(),
+                    step.role_before_and_after(),
                     Some((Role::PreCandidate { .. }, Role::Follower { leader: Some(_) }))
                 )
         },
@@ -82,7 +82,8 @@ pub(super) const WITNESSES: &[Witness] = &[
         "a connected leader stays",
         |step| {
             matches!(step.action, Action::Timeout { .. })
-                && matches!(step.roles(), Some((Role::Leader(_), after)) if !matches!(after, Role::Leader(_)))
+                && matches!(step.role_before_and_after(),
+                    Some((Role::Leader(_), after)) if !matches!(after, Role::Leader(_)))
         },
     ),
     Witness::in_step(
@@ -98,6 +99,11 @@ pub(super) const WITNESSES: &[Witness] = &[
     Witness::in_step(
         "one step is two actions: it elects, and proposes",
         refinement::NAME,
-        |step| matches!(step.roles(), Some((Role::Candidate { .. }, Role::Leader(_)))),
+        |step| {
+            matches!(
+                step.role_before_and_after(),
+                Some((Role::Candidate { .. }, Role::Leader(_)))
+            )
+        },
     ),
 ];

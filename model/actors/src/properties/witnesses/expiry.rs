@@ -11,14 +11,14 @@ pub(super) const WITNESSES: &[Witness] = &[
             let after = after.node();
             let from = before.applied().index;
             let to = after.applied().index;
-            let applies = expiries(after).any(|entry| entry.id.index > from && entry.id.index <= to);
+            let applies = expiry_entries(after).any(|entry| entry.id.index > from && entry.id.index <= to);
             applies && after.store().data().len() < before.store().data().len()
         })
     }),
     Witness::in_step("an expiry is truncated", "one expiry at a time", |step| {
         step.replica().is_some_and(|(before, after)| {
             let epoch_at = |index: Index| after.node().log().epoch_at(index);
-            expiries(before.node()).any(|entry| epoch_at(entry.id.index) != Some(entry.id.epoch))
+            expiry_entries(before.node()).any(|entry| epoch_at(entry.id.index) != Some(entry.id.epoch))
         })
     }),
     Witness::in_state(
@@ -27,7 +27,7 @@ pub(super) const WITNESSES: &[Witness] = &[
         |_, state| {
             nodes(state).any(|node| {
                 // An expiry is applied, and a key that was written before it is still there.
-                let mut applied = expiries(node).filter(|entry| entry.id.index <= node.applied().index);
+                let mut applied = expiry_entries(node).filter(|entry| entry.id.index <= node.applied().index);
                 applied.any(|entry| {
                     let mut found = node.store().data().values();
                     found.any(|found| found.version.index < entry.id.index)
@@ -48,7 +48,7 @@ pub(super) const WITNESSES: &[Witness] = &[
         "no overdue key is served",
         |_, state| {
             nodes(state).filter(|node| node.serving()).any(|node| {
-                let last = expiries(node).find(|entry| entry.id == node.applied());
+                let last = expiry_entries(node).find(|entry| entry.id == node.applied());
                 last.is_some_and(|entry| {
                     !node
                         .store()
@@ -61,7 +61,7 @@ pub(super) const WITNESSES: &[Witness] = &[
     ),
 ];
 
-fn expiries(node: &MemNode) -> impl Iterator<Item = &Entry> {
+fn expiry_entries(node: &MemNode) -> impl Iterator<Item = &Entry> {
     let entries = node.log().all().iter();
     entries.filter(|entry| matches!(entry.payload, Payload::Expire { .. }))
 }

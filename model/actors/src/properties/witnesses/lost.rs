@@ -1,6 +1,6 @@
 //! Writes that a failover has truncated: their fate, and the quarantine that keeps them.
 
-use super::compaction::installs;
+use super::compaction::installs_snapshot;
 use super::{Step, Witness};
 use crate::cluster::Cluster;
 use crate::cluster::action::Action;
@@ -79,17 +79,17 @@ pub(super) const WITNESSES: &[Witness] = &[
     Witness::in_step(
         "a quarantine is recovered from the log",
         "lost writes are in quarantine",
-        |step| loses_store(step) && matches!(step.quarantines(), Some([0, _, kept]) if kept > 0),
+        |step| loses_store(step) && matches!(step.quarantine_sizes(), Some([0, _, kept]) if kept > 0),
     ),
     Witness::in_step(
         "a quarantine outlives its log",
         "lost writes are in quarantine",
-        |step| loses_store(step) && matches!(step.quarantines(), Some([_, 0, kept]) if kept > 0),
+        |step| loses_store(step) && matches!(step.quarantine_sizes(), Some([_, 0, kept]) if kept > 0),
     ),
     Witness::in_step(
         "a snapshot replaces a lost write",
         "lost writes are in quarantine",
-        |step| installs(step) && matches!(step.quarantines(), Some([_, _, kept]) if kept > 0),
+        |step| installs_snapshot(step) && matches!(step.quarantine_sizes(), Some([_, _, kept]) if kept > 0),
     ),
 ];
 

@@ -16,7 +16,10 @@ pub(super) const WITNESSES: &[Witness] = &[
         last_committed_members(state).replicas.contains(&JOINING)
     }),
     Witness::in_step("two groups elect a leader together", APART, |step| {
-        let is_elected = matches!(step.roles(), Some((Role::Candidate { .. }, Role::Leader(_))));
+        let is_elected = matches!(
+            step.role_before_and_after(),
+            Some((Role::Candidate { .. }, Role::Leader(_)))
+        );
         is_elected && members(step).is_some_and(|(before, _)| before.is_joint())
     }),
     Witness::in_state("a later leader finishes a move", APART, |_, state| {
@@ -45,7 +48,7 @@ pub(super) const WITNESSES: &[Witness] = &[
     }),
     Witness::in_step("a snapshot brings other members", APART, |step| {
         let installs = |base: &Base| matches!(base, Base::Installed(snapshot) if snapshot.last().index.0 > 0);
-        step.bases().any(installs) && members(step).is_some_and(|(before, after)| before != after)
+        step.persisted_bases().any(installs) && members(step).is_some_and(|(before, after)| before != after)
     }),
     Witness::in_state("the newcomer leads", APART, |_, state| {
         leaders(state).any(|(node, _)| node.id() == JOINING && node.serving())

@@ -88,15 +88,20 @@ pub(super) const WITNESSES: &[Witness] = &[
         |step| learner_past_promotion(step.before, step.action).is_some(),
     ),
     Witness::in_step("a rebuilt replica votes", "a learner never votes", |step| {
-        matches!(step.memberships(), Some((_, Membership::Rebuilt { .. })))
-            && step.sends(|message| matches!(message, Message::Vote { .. } | Message::VoteFor { .. }))
+        matches!(
+            step.membership_before_and_after(),
+            Some((_, Membership::Rebuilt { .. }))
+        ) && step.sends(|message| matches!(message, Message::Vote { .. } | Message::VoteFor { .. }))
     }),
     Witness::in_step(
         "a learner is asked for its vote",
         "a learner never votes",
         |step| {
             matches!(step.delivered(), Some((_, _, Message::RequestVote { .. })))
-                && matches!(step.memberships(), Some((Membership::Learner { .. }, _)))
+                && matches!(
+                    step.membership_before_and_after(),
+                    Some((Membership::Learner { .. }, _))
+                )
         },
     ),
     Witness::in_step(
@@ -112,7 +117,7 @@ pub(super) const WITNESSES: &[Witness] = &[
 /// Whether a learner becomes a voter again.
 fn is_promoted(step: &Step<'_>) -> bool {
     matches!(
-        step.memberships(),
+        step.membership_before_and_after(),
         Some((Membership::Learner { .. }, Membership::Rebuilt { .. }))
     )
 }

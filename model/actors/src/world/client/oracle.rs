@@ -37,7 +37,7 @@ impl Client {
     }
 
     /// The newest position that the application was told of. No read may return an older state.
-    pub(crate) fn newest_told(&self) -> EntryId {
+    pub(crate) fn newest_reported_position(&self) -> EntryId {
         let newest_write = self.told.writes.keys().next_back().copied();
         newest_write.max(self.told.newest_read).unwrap_or_default()
     }
@@ -69,7 +69,7 @@ impl Client {
             // The sum may differ if the network has repeated an increment, so any value counts.
             _ => value.is_some(),
         };
-        let is_older = *at < self.newest_told();
+        let is_older = *at < self.newest_reported_position();
         let told = &mut self.told;
         let has_expired = write.since_ms().is_some() && value.is_none() && !is_older;
         let misses_write = !has_write && !has_expired;
