@@ -10,10 +10,10 @@ use crate::coverage::Coverage;
 use crate::exhaustive::Exhaustive;
 use crate::find::{self, Answer};
 use crate::own::{self, Own};
-use crate::progress::{POLL, is_out_of_memory};
+use crate::progress::{POLL_INTERVAL, is_out_of_memory};
 use crate::random_walks::{self};
-use crate::reached::Spent;
-use crate::recoverability::{self, Drains, Recoverability};
+use crate::reached::UsageRecorder;
+use crate::recoverability::{self, DrainRecorder, Recoverability};
 use crate::scenarios::WHOLE_DESIGN;
 use crate::{shortest, shrink};
 use katakv_core::Correct;
@@ -33,17 +33,17 @@ use std::time::{Duration, Instant};
 
 /// Checks a scope under the correct rules. After Ctrl-C, the report has what was found until then.
 pub fn run(scope: Scope, options: SearchOptions, progress: impl FnMut(Stage) + Send) -> ScopeReport {
-    let searched = run_watched(scope, None, &own::NONE, None, options, progress);
+    let searched = run_with_own_properties(scope, None, &own::NONE, None, options, progress);
     searched.expect("there is no trace to follow")
 }
 
 /// Checks `scope` with the user's `own` properties, and under the rules of `mutant` if one is given. Fails if
 /// [`Own::watch`] does.
-pub(crate) fn run_watched(
+pub(crate) fn run_with_own_properties(
     mut scope: Scope,
     mutant: Option<&Mutant>,
     own: &Own,
-    spent: Option<&Spent>,
+    spent: Option<&UsageRecorder>,
     options: SearchOptions,
     mut progress: impl FnMut(Stage) + Send,
 ) -> Result<ScopeReport, String> {
@@ -65,7 +65,7 @@ pub(crate) fn run_watched(
     }
     if !options.coverage {
         let cluster = Cluster::new(scope, &Correct).with_refinement();
-        return search_past_departure(cluster, |cluster| search(cluster, &Correct));
+        return search_past_refinement_failure(cluster, |cluster| search(cluster, &Correct));
     }
     // Rules must be `'static`. This leaks only a few hundred bytes.
     let coverage: &'static Coverage = Box::leak(Box::default());
@@ -74,7 +74,7 @@ pub(crate) fn run_watched(
         .with_refinement();
     cluster.watchers.push(Box::new(coverage));
     // What happens after the search does not count as covered.
-    let mut report = search_past_departure(cluster, |cluster| search(cluster, &Correct))?;
+    let mut report = search_past_refinement_failure(cluster, |cluster| search(cluster, &Correct))?;
     report.coverage = Some(coverage.seen(witnesses::bits(report.shown.iter().copied())));
     Ok(report)
 }
@@ -85,7 +85,7 @@ pub fn run_cluster(
     options: SearchOptions,
     mut progress: impl FnMut(Stage) + Send,
 ) -> ScopeReport {
-    let Ok(report) = search_past_departure(cluster, |cluster| {
+    let Ok(report) = search_past_refinement_failure(cluster, |cluster| {
         let afterwards = Cluster::new(cluster.scope, cluster.rules);
         Ok::<_, Infallible>(search_and_explain(cluster, afterwards, options, &mut progress))
     });
@@ -94,7 +94,7 @@ pub fn run_cluster(
 
 /// Calls `search` on `cluster`. If a step fails the refinement check, calls it again without that check. Such
 /// a step ends the first search, but says nothing about the other properties.
-fn search_past_departure<E>(
+fn search_past_refinement_failure<E>(
     cluster: Cluster,
     mut search: impl FnMut(Cluster) -> Result<ScopeReport, E>,
 ) -> Result<ScopeReport, E> {
@@ -141,7 +141,7 @@ fn search_and_explain(
         }
         return report;
     }
-    let drains = scope.recoverability.then(Drains::default);
+    let drains = scope.recoverability.then(DrainRecorder::default);
     if let Some(drains) = &drains {
         cluster.watchers.push(Box::new(drains.clone()));
     }
@@ -172,7 +172,7 @@ fn search_and_explain(
 fn require_scenario(report: &mut ScopeReport, rules: &'static DynRules) {
     let scope = report.scope;
     if report.exhausted && scope.name == WHOLE_DESIGN.scope && !scope.shows.is_empty() {
-        match find::scenario(Cluster::new(scope, rules), &WHOLE_DESIGN) {
+        match find::find_scenario(Cluster::new(scope, rules), &WHOLE_DESIGN) {
             Answer::Found(_) => {}
             Answer::Unreachable(_) => report.missing.push(WHOLE_DESIGN.name),
             Answer::NotExhausted(_) => report.exhausted = false,
@@ -183,7 +183,7 @@ fn require_scenario(report: &mut ScopeReport, rules: &'static DynRules) {
 /// Replaces the counterexample of `report` by a shortest one. Returns false if that search gives up.
 fn shorten_violation(cluster: &mut Cluster, report: &mut ScopeReport, progress: impl FnMut(Stage)) -> bool {
     let violates = |cluster: &Cluster, state: &State| properties::violated(cluster, state) != 0;
-    let Some(steps) = find::shortest_again(cluster, shortest::UNIQUE_MAX, violates, progress) else {
+    let Some(steps) = find::shortest_path_to(cluster, shortest::UNIQUE_MAX, violates, progress) else {
         return false;
     };
     let path = Trace::new(cluster.scope.name, None, steps);
@@ -203,7 +203,7 @@ fn shrink_violation(cluster: &Cluster, walk: &mut Trace) {
     let states = walk.replay(cluster).expect("the walk has taken these steps");
     let end = &states[walk.steps.len()];
     if let Some(property) = properties::ALL.iter().find(|it| !it.holds(cluster, end)) {
-        walk.steps = shrink::towards(cluster, &walk.steps, |state| !property.holds(cluster, state));
+        walk.steps = shrink::path_to_goal(cluster, &walk.steps, |state| !property.holds(cluster, state));
     }
 }
 
@@ -222,7 +222,7 @@ pub(crate) fn find_stuck_states(
 ) -> Option<Recoverability> {
     let mut reported = Instant::now();
     recoverability::analyze(cluster, None, |unique| {
-        if reported.elapsed() >= POLL {
+        if reported.elapsed() >= POLL_INTERVAL {
             reported = Instant::now();
             let memory_mib = memory::resident_mib();
             if is_out_of_memory(memory_mib, &cluster.scope.stop) {
@@ -254,7 +254,7 @@ pub fn walk(cluster: &Cluster, options: SearchOptions, progress: impl FnMut(Prog
         counterexample: walked
             .violation
             .map(|(_, steps)| Trace::new(cluster.scope.name, None, steps)),
-        ..report(cluster, started)
+        ..initial_report(cluster, started)
     }
 }
 
@@ -272,7 +272,7 @@ pub fn exhaust(cluster: Cluster, threads: usize, mut progress: impl FnMut(Progre
     let listed = Listed::of_groups(&cluster, guarantees);
     let checker = cluster.with_listed(listed).checker().threads(threads).spawn_dfs();
     while !checker.is_done() {
-        thread::sleep(POLL.min(started.elapsed() / 64));
+        thread::sleep(POLL_INTERVAL.min(started.elapsed() / 64));
         let observed = &checker.model().observed;
         let expanded = observed.expanded.load(Ordering::Relaxed);
         let unique = checker.unique_state_count();
@@ -293,7 +293,7 @@ pub fn exhaust(cluster: Cluster, threads: usize, mut progress: impl FnMut(Progre
     }
     let checker = checker.join();
     let cluster = checker.model();
-    let report = report(cluster, started);
+    let report = initial_report(cluster, started);
     let unique = checker.unique_state_count();
     let expanded = cluster.observed.expanded.load(Ordering::Relaxed);
     cluster.observed.has_ended.store(true, Ordering::Relaxed);
@@ -319,7 +319,7 @@ pub fn exhaust(cluster: Cluster, threads: usize, mut progress: impl FnMut(Progre
 
 /// A report of what the watchers of `cluster` have observed. The caller fills in what only the search knows,
 /// such as its counts of states and its counterexample.
-fn report(cluster: &Cluster, started: Instant) -> ScopeReport {
+fn initial_report(cluster: &Cluster, started: Instant) -> ScopeReport {
     let witnessed = cluster.observed.witnessed.bits();
     let shown = witnesses::names(witnessed);
     let mut exercised = subjects::properties(cluster.observed.subjects.bits());

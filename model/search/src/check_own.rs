@@ -3,7 +3,7 @@
 use crate::check::{self, ScopeReport, SearchOptions, Stage, Verdict};
 use crate::find::{self, Answer, Goal};
 use crate::own::{self, Condition, EVALUATION_TIMEOUT, Outcome, Own};
-use crate::reached::{Reached, Spent};
+use crate::reached::{Reached, UsageRecorder};
 use crate::shrink;
 use katakv_core::Correct;
 use katakv_model_actors::{Cluster, Scope, State, scopes};
@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 /// The most states that the search for a shortest counterexample visits.
-const SHORTEST_AMONG: usize = 300_000;
+const SHORTENING_STATES_MAX: usize = 300_000;
 
 /// What the searches of several scopes have found for a user's own question.
 #[derive(Default)]
@@ -44,7 +44,7 @@ pub fn run(
     let is_known_to_recover = mutant.is_none() && scopes::names().contains(&scope.name);
     let may_be_stuck = scope.recoverability && !is_known_to_recover;
     let mut scope = own.fit(scope);
-    let spent = Spent::default();
+    let spent = UsageRecorder::default();
     let mut found = OwnReport::default();
     let cluster = move || Cluster::new(scope, mutant.map_or(&Correct, |mutant| mutant.rules));
     // Removes from `own`, and returns, the user's property that is violated at the end of `trace`.
@@ -53,7 +53,8 @@ pub fn run(
         Ok::<_, String>(violated.map(|place| own.always.remove(place)))
     };
     let report = loop {
-        let mut report = check::run_watched(scope, mutant, &own, Some(&spent), options, &mut progress)?;
+        let mut report =
+            check::run_with_own_properties(scope, mutant, &own, Some(&spent), options, &mut progress)?;
         if report.has_long_path {
             found.with_long_path.insert(scope.name);
         }
@@ -82,7 +83,7 @@ pub fn run(
         let Some(property) = take_violated(&mut own, &trace)? else {
             break report;
         };
-        let violation = outcome(&*property, &own, &report, End::Violated(trace));
+        let violation = outcome(&*property, &own, &report, SearchEnd::Violated(trace));
         if report.walks.is_some() || own.always.is_empty() {
             // A report holds `'static` names. This leaks only once per search.
             report.violated.push(format!("`{}`", property.text()).leak());
@@ -94,9 +95,9 @@ pub fn run(
         scope.stop.seconds_max = scope.stop.seconds_max.saturating_sub(report.seconds as u64);
     };
     let mut end = if report.exhausted {
-        End::Exhausted(report.unique)
+        SearchEnd::Exhausted(report.unique)
     } else {
-        End::Stopped(report.unique)
+        SearchEnd::Stopped(report.unique)
     };
     // The violation of a built-in property has ended the search. The verdicts on the user's properties must
     // not depend on which violation came first, so they get a search of their own among the nearest states.
@@ -104,19 +105,19 @@ pub fn run(
         let seconds = scope.stop.seconds_max.saturating_sub(report.seconds as u64);
         let mut nearby = own.watch(cluster(), Some(Duration::from_secs(seconds)))?;
         nearby.scope.stop.seconds_max = seconds;
-        nearby.scope.stop.states_max = scope.stop.states_max.min(SHORTEST_AMONG);
+        nearby.scope.stop.states_max = scope.stop.states_max.min(SHORTENING_STATES_MAX);
         match find::until_stopped(&nearby, &Goal::Flagged, &mut |_| true) {
             Answer::Found(steps) => {
                 let trace = Trace::new(scope.name, mutant.map(|mutant| mutant.name), steps);
                 if let Some(property) = take_violated(&mut own, &trace)? {
                     found
                         .always
-                        .push(outcome(&*property, &own, &report, End::Violated(trace)));
+                        .push(outcome(&*property, &own, &report, SearchEnd::Violated(trace)));
                     continue;
                 }
             }
-            Answer::Unreachable(states) => end = End::Exhausted(states),
-            Answer::NotExhausted(so_far) => end = End::Stopped(so_far.unique),
+            Answer::Unreachable(states) => end = SearchEnd::Exhausted(states),
+            Answer::NotExhausted(so_far) => end = SearchEnd::Stopped(so_far.unique),
         }
         break;
     }
@@ -141,28 +142,28 @@ pub fn shorten(
 ) -> Result<bool, String> {
     let watched = || own.watch(cluster(), Some(EVALUATION_TIMEOUT));
     let is_flagged = |_: &Cluster, state: &State| state.is_flagged();
-    let shortest = find::shortest_again(&mut watched()?, SHORTEST_AMONG, is_flagged, progress);
+    let shortest = find::shortest_path_to(&mut watched()?, SHORTENING_STATES_MAX, is_flagged, progress);
     let is_shortest = shortest.is_some();
     path.steps = match shortest {
         Some(steps) => steps,
-        None => shrink::towards(&watched()?, &path.steps, State::is_flagged),
+        None => shrink::path_to_goal(&watched()?, &path.steps, State::is_flagged),
     };
     Ok(is_shortest)
 }
 
 /// How the search for a property's violation has ended. Each `usize` counts the unique states visited.
 #[derive(Clone)]
-enum End {
+enum SearchEnd {
     Violated(Trace),
     Exhausted(usize),
     Stopped(usize),
 }
 
-fn outcome(property: &dyn Condition, own: &Own, report: &ScopeReport, end: End) -> Outcome {
+fn outcome(property: &dyn Condition, own: &Own, report: &ScopeReport, end: SearchEnd) -> Outcome {
     let (verdict, unique, trace) = match end {
-        End::Violated(trace) => (Verdict::Fails, report.unique, Some(trace)),
-        End::Exhausted(unique) => (Verdict::Holds, unique, None),
-        End::Stopped(unique) => (Verdict::NotExhausted, unique, None),
+        SearchEnd::Violated(trace) => (Verdict::Fails, report.unique, Some(trace)),
+        SearchEnd::Exhausted(unique) => (Verdict::Holds, unique, None),
+        SearchEnd::Stopped(unique) => (Verdict::NotExhausted, unique, None),
     };
     let states = format!("{} states{}", grouped(unique), own.restriction());
     let idle = property.never_applied();

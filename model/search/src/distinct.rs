@@ -13,7 +13,7 @@ use std::collections::HashSet;
 use std::convert::Infallible;
 
 /// How many more states are searched for direct paths, once there are enough paths counting indirect ones.
-const STATES_BEYOND: usize = 100_000;
+const EXTRA_STATES_MAX: usize = 100_000;
 
 /// What a search has found.
 pub struct Paths {
@@ -33,12 +33,12 @@ pub fn paths(cluster: &Cluster, goal: Goal, count: usize, progress: impl FnMut(&
         start_state: cluster.outset(),
     };
     let symmetries = Vec::from_iter(replay.start_state.symmetries());
-    let shape_of = |path: &[Action]| shape(&path[cluster.prefix.len()..], &symmetries);
+    let shape_of = |path: &[Action]| path_digest(&path[cluster.prefix.len()..], &symmetries);
     let mut direct = Vec::new();
     let mut padded = Vec::<Vec<Action>>::new();
     let mut direct_shapes = HashSet::new();
     let mut padded_shapes = HashSet::new();
-    let mut states_left = STATES_BEYOND;
+    let mut states_left = EXTRA_STATES_MAX;
     let is_enough = |met: &Visit<'_>| {
         let is_goal = goal.is_met(cluster, met);
         if is_goal {
@@ -63,7 +63,7 @@ pub fn paths(cluster: &Cluster, goal: Goal, count: usize, progress: impl FnMut(&
         let is_at_once = is_goal && met.step.is_none();
         Ok::<_, Infallible>(direct.len() == count || states_left == 0 || is_at_once)
     };
-    let Ok(end) = find::first(cluster, is_enough, progress);
+    let Ok(end) = find::find_first(cluster, is_enough, progress);
     Paths {
         direct: direct.len(),
         paths: direct.into_iter().chain(padded).take(count).collect(),
@@ -72,7 +72,7 @@ pub fn paths(cluster: &Cluster, goal: Goal, count: usize, progress: impl FnMut(&
 }
 
 /// Hashes a path, ignoring the order of its steps and the node renamings in `symmetries`.
-fn shape(steps: &[Action], symmetries: &[Renaming]) -> u64 {
+fn path_digest(steps: &[Action], symmetries: &[Renaming]) -> u64 {
     let renamed = symmetries.iter().map(|names| {
         let mut sentences = Vec::from_iter(steps.iter().map(|step| step.renamed(*names).to_string()));
         sentences.sort();

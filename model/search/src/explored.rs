@@ -24,14 +24,14 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
 /// Replaces the bit set of violated properties for a state that cannot be checked or expanded.
-const UNKNOWN: u64 = u64::MAX;
+const VIOLATIONS_UNKNOWN: u64 = u64::MAX;
 
 /// The reason that is reported when a panic, or an expression that takes too long, ends the search.
 const FAILED_STEP: &str = "could not compute a step";
 
 /// The breadth-first search gets the time limit divided by this number. It is so much faster than the checker
 /// that it still gets further.
-const LOOK_AHEAD_SHARE: u32 = 4;
+const LOOK_AHEAD_TIME_DIVISOR: u32 = 4;
 
 /// Draws the end of a path. The arguments are the path and the steps that can follow it. `None` stands for a
 /// step that the model ignores.
@@ -156,7 +156,7 @@ impl Explored {
     fn look_ahead(&self) -> Result<Vec<u64>, String> {
         // The checker then finds most steps of the actors in the caches of this cluster.
         let cluster = &self.cluster;
-        let time_max = Duration::from_secs(cluster.scope.stop.seconds_max) / LOOK_AHEAD_SHARE;
+        let time_max = Duration::from_secs(cluster.scope.stop.seconds_max) / LOOK_AHEAD_TIME_DIVISOR;
         let began = Instant::now();
         let mut is_at_limit = false;
         let mut goes_on = |so_far: &Tally| {
@@ -188,7 +188,7 @@ impl Explored {
     }
 
     /// The properties that `state` violates, as bits. Checks the state on the first call.
-    fn violated(&self, state: &CheckedState) -> u64 {
+    fn violated_properties(&self, state: &CheckedState) -> u64 {
         *state.violated.get_or_init(|| {
             if self.has_failed.load(Ordering::Relaxed) {
                 return 0;
@@ -196,7 +196,7 @@ impl Explored {
             let checked = guard_panic(|| self.check(state)).unwrap_or_else(|| Err(FAILED_STEP.to_owned()));
             let violated = checked.unwrap_or_else(|gap| {
                 self.handle.gap.get_or_init(|| gap);
-                UNKNOWN
+                VIOLATIONS_UNKNOWN
             });
             self.has_failed.store(violated != 0, Ordering::Relaxed);
             violated
@@ -237,11 +237,11 @@ impl Explored {
 
     /// Whether the search continues from `state`. Checks the state on the first call.
     fn goes_on_from(&self, state: &CheckedState) -> bool {
-        self.violated(state) == 0 && !self.has_failed.load(Ordering::Relaxed)
+        self.violated_properties(state) == 0 && !self.has_failed.load(Ordering::Relaxed)
     }
 
     /// Runs `work`. If it panics, records a gap in the search and returns `None`.
-    fn guarded<T>(&self, work: impl FnOnce() -> T) -> Option<T> {
+    fn catch_panic<T>(&self, work: impl FnOnce() -> T) -> Option<T> {
         let result = guard_panic(work);
         let has_gaps = &self.cluster.observed.has_gaps;
         has_gaps.fetch_or(result.is_none(), Ordering::Relaxed);
@@ -285,8 +285,8 @@ impl Choice {
 
 impl PropertyChecker for Explored {
     fn holds(&self, index: usize, state: &CheckedState) -> bool {
-        let violated = self.violated(state);
-        violated == UNKNOWN || violated & self.listed.always[index].1 == 0
+        let violated = self.violated_properties(state);
+        violated == VIOLATIONS_UNKNOWN || violated & self.listed.always[index].1 == 0
     }
 
     fn is_first_example(&self, index: usize, state: &CheckedState) -> bool {
@@ -315,7 +315,7 @@ impl Model for Explored {
         }
         let steps = state.node.steps.get_or_init(|| {
             let mut actions = Vec::new();
-            self.guarded(|| self.cluster.actions(&state.node.state, &mut actions));
+            self.catch_panic(|| self.cluster.actions(&state.node.state, &mut actions));
             let next = Mutex::default;
             Arc::from_iter(actions.into_iter().map(|action| Step { action, next: next() }))
         });
@@ -328,7 +328,7 @@ impl Model for Explored {
         if let Some(node) = known.upgrade() {
             return Some(node.into());
         }
-        let node = self.guarded(|| {
+        let node = self.catch_panic(|| {
             let next = self.cluster.next_state(&parent.state, action.clone())?;
             Some(self.node(next, Some((parent, action))))
         })??;
@@ -362,7 +362,8 @@ impl Model for Explored {
     /// is violated after "Stop" or at a limit, although the protocol is not wrong.
     fn properties(&self) -> Vec<Property<Self>> {
         let mut listed = self.listed.properties();
-        let goes_on = |model: &Self, state: &Self::State| model.violated(state) != UNKNOWN;
+        let goes_on =
+            |model: &Self, state: &Self::State| model.violated_properties(state) != VIOLATIONS_UNKNOWN;
         listed.insert(
             self.listed.always.len(),
             Property::always("the search can go on", goes_on),

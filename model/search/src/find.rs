@@ -1,7 +1,7 @@
 //! The shortest path to a state or step that the caller recognises, within the limits of a scope.
 
 use crate::liveness::BuiltIn;
-use crate::progress::{POLL, Progress, Stage};
+use crate::progress::{POLL_INTERVAL, Progress, Stage};
 use crate::recoverability;
 use crate::scenarios::{self, Scenario};
 use crate::shortest::{self, Visit};
@@ -32,19 +32,19 @@ pub enum Answer {
 /// Looks for a witness.
 pub fn witness(cluster: &Cluster, witness: &Witness, progress: impl FnMut(&Progress)) -> Answer {
     let is_it = |met: &Visit<'_>| Ok::<_, Infallible>(met.state.is_flagged() || met.shows(cluster, witness));
-    let Ok(answer) = first(cluster, is_it, progress);
+    let Ok(answer) = find_first(cluster, is_it, progress);
     answer
 }
 
 /// Looks for a path that passes every milestone of a scenario.
-pub(crate) fn scenario(cluster: Cluster, scenario: &'static Scenario) -> Answer {
+pub(crate) fn find_scenario(cluster: Cluster, scenario: &'static Scenario) -> Answer {
     let goal = Goal::Scenario(scenario);
     until_stopped(&goal.prepare(cluster), &goal, &mut |_| true)
 }
 
 /// The shortest run of a scenario in its own scope. `None` if the protocol has no such run.
 pub fn trace_of(wanted: &'static Scenario) -> Option<Trace> {
-    match scenario(Cluster::new(scopes::find(wanted.scope)?, &Correct), wanted) {
+    match find_scenario(Cluster::new(scopes::find(wanted.scope)?, &Correct), wanted) {
         Answer::Found(steps) => Some(Trace::new(wanted.scope, None, steps)),
         Answer::Unreachable(_) | Answer::NotExhausted(_) => None,
     }
@@ -63,7 +63,7 @@ pub fn by_facts<E>(
         let is_new = met.is_new && asked.insert((met.state.property_digest, met.state.history.spent()));
         Ok(met.state.is_flagged() || (is_new && is_it(met.state)?))
     };
-    first(cluster, is_it, progress)
+    find_first(cluster, is_it, progress)
 }
 
 /// What a search looks for. Whatever the goal, a search also stops at a *flagged* state: one that a user's
@@ -170,7 +170,7 @@ impl Goal {
 /// Looks for `goal`, until `goes_on` returns false.
 pub fn until_stopped(cluster: &Cluster, goal: &Goal, goes_on: &mut dyn FnMut(&Progress) -> bool) -> Answer {
     let is_it = |met: &Visit<'_>| Ok::<_, Infallible>(goal.is_met(cluster, met));
-    let Ok(answer) = first(cluster, is_it, |so_far| {
+    let Ok(answer) = find_first(cluster, is_it, |so_far| {
         cluster
             .observed
             .has_gaps
@@ -182,7 +182,7 @@ pub fn until_stopped(cluster: &Cluster, goal: &Goal, goes_on: &mut dyn FnMut(&Pr
 /// The shortest path to a state for which `is_it` holds, once another search has shown that there is one.
 /// Returns `None` after `unique_max` states, after Ctrl-C, or at the scope's limit of memory or time. The
 /// time counts from this call.
-pub(crate) fn shortest_again(
+pub(crate) fn shortest_path_to(
     cluster: &mut Cluster,
     unique_max: usize,
     is_it: impl Fn(&Cluster, &State) -> bool,
@@ -193,7 +193,7 @@ pub(crate) fn shortest_again(
     stop.seconds_max = stop.seconds_max.max(1);
     let is_it = |met: &Visit<'_>| Ok::<_, Infallible>(met.is_new && is_it(cluster, met.state));
     let report = |so_far: &Progress| progress(Stage::Search(Progress { ..*so_far }));
-    match first(cluster, is_it, report) {
+    match find_first(cluster, is_it, report) {
         Ok(Answer::Found(steps)) => Some(steps),
         _ => None,
     }
@@ -242,13 +242,13 @@ pub fn tallied(
         stop_unless(tally.borrow().states < states_max);
         Ok::<_, Infallible>(goal.is_met(cluster, met))
     };
-    let Ok(answer) = first(cluster, is_it, |_| stop_unless(goes_on(&tally.borrow())));
+    let Ok(answer) = find_first(cluster, is_it, |_| stop_unless(goes_on(&tally.borrow())));
     goes_on(&tally.into_inner());
     answer
 }
 
 /// Searches breadth-first, until `is_it` returns true or fails, or a limit of the scope is reached.
-pub(crate) fn first<E>(
+pub(crate) fn find_first<E>(
     cluster: &Cluster,
     mut is_it: impl FnMut(&Visit<'_>) -> Result<bool, E>,
     mut progress: impl FnMut(&Progress),
@@ -280,7 +280,7 @@ pub(crate) fn first<E>(
             .map(|is_it| is_it.then(|| Answer::Found(met.path())))
             .transpose();
         if answer.is_none()
-            && (unique > scope.stop.states_max || states % 64 == 0 && polled.elapsed() >= POLL)
+            && (unique > scope.stop.states_max || states % 64 == 0 && polled.elapsed() >= POLL_INTERVAL)
         {
             polled = Instant::now();
             let so_far = so_far(
@@ -323,7 +323,7 @@ mod tests {
                 !state.history.acks.is_empty()
             };
             let mut has_reported = false;
-            let path = shortest_again(&mut cluster, usize::MAX, is_acknowledged, |_| has_reported = true);
+            let path = shortest_path_to(&mut cluster, usize::MAX, is_acknowledged, |_| has_reported = true);
             (path, has_reported)
         };
         assert!(search(u64::MAX, Duration::ZERO).0.is_some());

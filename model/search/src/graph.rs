@@ -33,7 +33,7 @@ type EdgeRef = (usize, usize);
 const STEPS_MAX: usize = 60;
 
 /// The most states that are searched for an uncovered edge, to extend a path.
-const SEARCHED_MAX: usize = 200;
+const EXTENSION_STATES_MAX: usize = 200;
 
 impl Graph {
     /// Walks every state of a cluster. Calls `visit` for each edge with the state that it leaves, the action
@@ -110,7 +110,7 @@ impl Graph {
         };
         let mut paths = Vec::new();
         for state in 0..self.edges.len() {
-            while cover.open_edge(state).is_some() {
+            while cover.uncovered_edge(state).is_some() {
                 let mut path = self.path_to(state);
                 let mut end = state;
                 while let Some(further) = cover.extend(end) {
@@ -167,7 +167,7 @@ struct Cover<'a> {
 
 impl Cover<'_> {
     /// The first edge of `state` that is not covered.
-    fn open_edge(&self, state: usize) -> Option<EdgeRef> {
+    fn uncovered_edge(&self, state: usize) -> Option<EdgeRef> {
         let edge = self.covered[state];
         (edge < self.edges[state].len()).then_some((state, edge))
     }
@@ -179,8 +179,8 @@ impl Cover<'_> {
         let mut searched = 0;
         let mut open = None;
         while let Some(state) = found.get(searched).copied() {
-            open = self.open_edge(state);
-            if open.is_some() || searched == SEARCHED_MAX {
+            open = self.uncovered_edge(state);
+            if open.is_some() || searched == EXTENSION_STATES_MAX {
                 break;
             }
             searched += 1;

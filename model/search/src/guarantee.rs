@@ -82,12 +82,12 @@ impl<'a> GuaranteeReport<'a> {
     pub fn with_scenarios(mut self, rules: &'static DynRules) -> GuaranteeReport<'a> {
         let exhausted = Vec::from_iter(self.scopes.iter().copied().filter(|report| report.exhausted));
         for scenario in scenarios::of(self.guarantee.name) {
-            let search = |scope| find::scenario(Cluster::new(scope, rules), scenario);
+            let search = |scope| find::find_scenario(Cluster::new(scope, rules), scenario);
             let report = exhausted.iter().find(|it| it.scope.root_name() == scenario.scope);
             let occurrence = match report.map(|it| (it.scope, search(it.scope))) {
                 Some((_, Answer::Found(_))) => Occurrence::Occurs,
                 Some((scope, answer @ Answer::Unreachable(_))) => {
-                    match with_own_bounds(&scope).map_or(answer, search) {
+                    match scope_with_built_in_bounds(&scope).map_or(answer, search) {
                         Answer::Found(_) => {}
                         Answer::Unreachable(_) => self.impossible.push((scenario.name, scenario.scope)),
                         Answer::NotExhausted(_) => self.undecided.push((scenario.name, scenario.scope)),
@@ -99,14 +99,14 @@ impl<'a> GuaranteeReport<'a> {
             self.scenarios.push((scenario, occurrence));
         }
         for report in exhausted {
-            self.look_for_lifted_witnesses(report, rules);
+            self.find_witnesses_in_built_in_bounds(report, rules);
         }
         self
     }
 
     /// If the user has changed the bounds of `report`, searches the built-in bounds for the witnesses that it lacks.
-    fn look_for_lifted_witnesses(&mut self, report: &ScopeReport, rules: &'static DynRules) {
-        let Some(own) = with_own_bounds(&report.scope) else {
+    fn find_witnesses_in_built_in_bounds(&mut self, report: &ScopeReport, rules: &'static DynRules) {
+        let Some(own) = scope_with_built_in_bounds(&report.scope) else {
             return;
         };
         for witness in witnesses::all() {
@@ -211,7 +211,7 @@ impl<'a> GuaranteeReport<'a> {
 }
 
 /// The built-in scope that `scope` was made from, with the user's limits. `None` if `scope` has the built-in bounds.
-fn with_own_bounds(scope: &Scope) -> Option<Scope> {
+fn scope_with_built_in_bounds(scope: &Scope) -> Option<Scope> {
     let own = scopes::find(scope.root_name()).filter(|own| own.name != scope.name)?;
     Some(Scope {
         stop: scope.stop,

@@ -1,7 +1,8 @@
 //! The matrix of mutants and properties: which property catches which mutant.
 //!
 //! A property that no mutant needs may be useless. So each property must be the only one to catch some
-//! mutant, or `NEVER_ALONE` must say why it is kept although another property catches the same mutants.
+//! mutant, or `OVERLAPPING_PROPERTIES` must say why it is kept although another property catches the same
+//! mutants.
 
 use crate::liveness::BuiltIn;
 use crate::mutant_search::MutantResult;
@@ -16,7 +17,7 @@ use std::fmt::Write;
 use tabular::{Table, row};
 
 /// The properties that are never the only one to catch a mutant, and why they are kept.
-const NEVER_ALONE: &[(&str, &str)] = &[
+const OVERLAPPING_PROPERTIES: &[(&str, &str)] = &[
     (
         "election safety",
         "a replica that knows the first leader of an epoch refuses the second one; this property sees both \
@@ -100,7 +101,9 @@ impl Matrix<'_> {
         let column = |property: &properties::Property| {
             let alone = results.iter();
             let alone = alone.filter(|result| result.caught_by_one() == Some(property.name));
-            let shared = NEVER_ALONE.iter().find(|(name, _)| *name == property.name);
+            let shared = OVERLAPPING_PROPERTIES
+                .iter()
+                .find(|(name, _)| *name == property.name);
             Column {
                 property: property.name,
                 alone: alone.map(|result| result.mutant.name).collect(),
@@ -131,7 +134,7 @@ impl Matrix<'_> {
 
     /// The matrix as text. Each property has a letter.
     pub fn render(&self) -> String {
-        let letters: String = (0..self.columns.len()).map(letter).collect();
+        let letters: String = (0..self.columns.len()).map(column_letter).collect();
         let mut table = Table::new("{:<}  {:<}  {:>}  {:>}  {:>}  {:<}");
         table.add_row(row!("mutant", "scope", "length", "unique", "seconds", letters));
         for result in self.results {
@@ -142,7 +145,7 @@ impl Matrix<'_> {
                 length.map_or("-".into(), |length| length.to_string()),
                 grouped(result.unique),
                 format!("{:.2}", result.seconds),
-                self.marks(result)
+                self.row_marks(result)
             ));
         }
         let mut text = table.to_string();
@@ -174,7 +177,7 @@ impl Matrix<'_> {
                     format!("alone catches {alone}; the reason why it never would is OUT OF DATE")
                 }
             };
-            let _ = writeln!(text, "{} {}: {need}", letter(place), column.property);
+            let _ = writeln!(text, "{} {}: {need}", column_letter(place), column.property);
         }
         let stuck = self.results.iter();
         let stuck = stuck.filter(|result| result.caught_by_one() == Some(recoverability::NAME));
@@ -190,7 +193,7 @@ impl Matrix<'_> {
         text
     }
 
-    fn marks(&self, result: &MutantResult) -> String {
+    fn row_marks(&self, result: &MutantResult) -> String {
         let mark = |column: &Column| match column.property {
             name if result.caught_by.contains(&name) => 'K',
             name if result.also.contains(&name) => 'o',
@@ -233,7 +236,7 @@ impl Serialize for Matrix<'_> {
 }
 
 /// `A`, `B` ... `Z`, `a`, `b` ...
-pub(crate) fn letter(place: usize) -> char {
+pub(crate) fn column_letter(place: usize) -> char {
     let letters = ('A'..='Z').chain('a'..='z');
     letters.into_iter().nth(place).unwrap_or('?')
 }

@@ -87,10 +87,10 @@ pub fn run(mutant: &'static Mutant) -> MutantResult {
         seconds: 0.0,
     };
     match mutant.caught_by {
-        _ if let Some(property) = BuiltIn::catching(mutant) => by_liveness(&mut result, property),
-        CaughtBy::Properties(names) => by_properties(&mut result, names),
-        CaughtBy::Witness(_) => by_witness(&mut result),
-        CaughtBy::Stuck => by_recoverability(&mut result),
+        _ if let Some(property) = BuiltIn::catching(mutant) => catch_by_liveness(&mut result, property),
+        CaughtBy::Properties(names) => catch_by_properties(&mut result, names),
+        CaughtBy::Witness(_) => catch_by_witness(&mut result),
+        CaughtBy::Stuck => catch_by_recoverability(&mut result),
     }
     result.seconds = started.elapsed().as_secs_f64();
     result
@@ -120,7 +120,7 @@ pub fn departure(caught: &MutantResult) -> Option<(Trace, String)> {
     ))
 }
 
-fn by_properties(result: &mut MutantResult, names: &[&str]) {
+fn catch_by_properties(result: &mut MutantResult, names: &[&str]) {
     let cluster = cluster(result.mutant);
     let all = Cell::new(0);
     let violated = |state: &_| {
@@ -148,7 +148,7 @@ fn by_properties(result: &mut MutantResult, names: &[&str]) {
     }
 }
 
-fn by_liveness(result: &mut MutantResult, property: &'static BuiltIn) {
+fn catch_by_liveness(result: &mut MutantResult, property: &'static BuiltIn) {
     let mut cluster = cluster(result.mutant);
     let outcome = property.check(cluster.scope, Some(result.mutant), |_| {});
     result.trace = outcome.counterexample().map(|found| found.trace.clone());
@@ -165,7 +165,7 @@ fn by_liveness(result: &mut MutantResult, property: &'static BuiltIn) {
     result.also = report.violated.into_iter().chain(stuck).collect();
 }
 
-fn by_witness(result: &mut MutantResult) {
+fn catch_by_witness(result: &mut MutantResult) {
     let report = check::exhaust(cluster(result.mutant), 1, |_| {});
     result.unique = report.unique;
     // A witness is missing only if every state was seen.
@@ -175,7 +175,7 @@ fn by_witness(result: &mut MutantResult) {
     };
 }
 
-fn by_recoverability(result: &mut MutantResult) {
+fn catch_by_recoverability(result: &mut MutantResult) {
     let mutant = result.mutant;
     let recovery =
         recoverability::analyze(&cluster(mutant), Some(mutant.name), |_| ControlFlow::Continue(()));

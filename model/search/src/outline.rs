@@ -8,17 +8,17 @@ use std::mem::discriminant;
 /// An action's kind, its sender and its receiver. A local action has its node as both.
 pub fn outline(action: &Action) -> (u64, NodeId, NodeId) {
     match action {
-        Action::Deliver { from, to, .. } => (kind(action), *from, *to),
-        _ => (kind(action), action.node(), action.node()),
+        Action::Deliver { from, to, .. } => (action_kind_hash(action), *from, *to),
+        _ => (action_kind_hash(action), action.node(), action.node()),
     }
 }
 
 /// A hash of an action's kind, which ignores nodes, epochs and indexes.
-pub(crate) fn kind(action: &Action) -> u64 {
+pub(crate) fn action_kind_hash(action: &Action) -> u64 {
     match action {
         Action::Deliver { msg, .. } => kind_of_message(msg),
         Action::Timeout { timer, .. } => digest(&(discriminant(action), timer)),
-        Action::Ask { input, .. } => digest(&(discriminant(action), number(input))),
+        Action::Ask { input, .. } => digest(&(discriminant(action), input_kind_number(input))),
         Action::Lose { loss, .. } => digest(&(discriminant(action), loss)),
         _ => digest(&discriminant(action)),
     }
@@ -26,7 +26,7 @@ pub(crate) fn kind(action: &Action) -> u64 {
 
 /// A fixed number for each kind of input. The weights of a random walk depend on these numbers, so changing
 /// them changes the walk that a seed stands for.
-fn number(input: &ControlInput) -> isize {
+fn input_kind_number(input: &ControlInput) -> isize {
     match input {
         ControlInput::ChangeMembers(MembershipChange::Move { .. }) => 0,
         ControlInput::ChangeMembers(MembershipChange::Undo) => 1,

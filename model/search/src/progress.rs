@@ -8,16 +8,16 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 /// The time between two progress reports.
-pub(super) const POLL: Duration = Duration::from_millis(20);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The memory in MiB at which a search ends. In a container, a third stays free, because the search's tables
 /// grow by doubling.
 pub(crate) fn memory_mib_max(stop: &Stop) -> u64 {
-    share(memory::container_mib(), 2, 3).min(stop.memory_mib_max)
+    memory_fraction(memory::container_mib(), 2, 3).min(stop.memory_mib_max)
 }
 
 /// The fraction `parts / all` of `mib`. Returns `u64::MAX` if `mib` is unknown.
-pub(crate) fn share(mib: Option<u64>, parts: u64, all: u64) -> u64 {
+pub(crate) fn memory_fraction(mib: Option<u64>, parts: u64, all: u64) -> u64 {
     mib.map_or(u64::MAX, |mib| mib / all * parts)
 }
 

@@ -141,7 +141,7 @@ impl<P: FnMut(Progress)> Search<'_, P> {
     fn run(&self) {
         while !self.stop.load(Ordering::Relaxed) {
             let number = self.next.fetch_add(1, Ordering::Relaxed);
-            let (path, unique, is_violation) = self.one(number);
+            let (path, unique, is_violation) = self.take_walk(number);
             let (report, progress) = &mut *self.report.lock().expect(NO_PANIC);
             report.steps += path.len() - self.cluster.prefix.len();
             report.unique += unique;
@@ -171,7 +171,7 @@ impl<P: FnMut(Progress)> Search<'_, P> {
 
     /// Takes a walk. Returns its steps, how many states were new, and whether the last one violates a
     /// property.
-    fn one(&self, number: u64) -> (Vec<Action>, usize, bool) {
+    fn take_walk(&self, number: u64) -> (Vec<Action>, usize, bool) {
         let mut random_path = RandomPath::new(self.seed, number);
         let mut state = self.start_state.clone();
         let mut path = self.cluster.prefix.clone();

@@ -8,10 +8,10 @@ use katakv_model_actors::{Cluster, MemNode, Scope, State, properties};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 
-const BOUNDS: usize = 20;
+const BOUND_COUNT: usize = 20;
 
 /// Each key, its bound, and how much of it `state` has used.
-pub fn bounds(scope: &Scope, state: &State) -> [(&'static str, u8, u8); BOUNDS] {
+pub fn bounds(scope: &Scope, state: &State) -> [(&'static str, u8, u8); BOUND_COUNT] {
     let history = &state.history;
     let idempotent = &state.history.idempotent_writes;
     let epoch = state
@@ -105,23 +105,23 @@ pub struct Reached {
 
 /// Records what the threads of a search reach.
 #[derive(Clone, Default)]
-pub(crate) struct Spent(Arc<Maxima>);
+pub(crate) struct UsageRecorder(Arc<Maxima>);
 
 #[derive(Default)]
 struct Maxima {
-    budgets: [AtomicU8; BOUNDS],
+    budgets: [AtomicU8; BOUND_COUNT],
     leaders: AtomicU8,
     committed_writes: AtomicU8,
 }
 
 /// Raises `most` to `seen`. Reads first, so that threads do not contend for a write that changes nothing.
-fn raise(most: &AtomicU8, seen: u8) {
+fn raise_maximum(most: &AtomicU8, seen: u8) {
     if most.load(Ordering::Relaxed) < seen {
         most.fetch_max(seen, Ordering::Relaxed);
     }
 }
 
-impl Watcher for Spent {
+impl Watcher for UsageRecorder {
     fn begins(&self, cluster: &Cluster, state: &mut State, _: Arrival<'_>) {
         self.note_budgets(&cluster.scope, state);
         state
@@ -149,10 +149,10 @@ impl Watcher for Spent {
     }
 }
 
-impl Spent {
+impl UsageRecorder {
     fn note_budgets(&self, scope: &Scope, state: &State) {
         for (most, (.., used)) in self.0.budgets.iter().zip(bounds(scope, state)) {
-            raise(most, used);
+            raise_maximum(most, used);
         }
     }
 
@@ -162,10 +162,10 @@ impl Spent {
         let barriers = committed
             .clone()
             .filter(|at| log.epoch_at(*at) > log.epoch_at(at.previous()));
-        raise(&self.0.leaders, barriers.count() as u8);
+        raise_maximum(&self.0.leaders, barriers.count() as u8);
         let entries = committed.filter_map(|at| properties::entry_at(state, log, at));
         let writes = entries.filter(|entry| !entry.payload.ops().is_empty());
-        raise(&self.0.committed_writes, writes.count() as u8);
+        raise_maximum(&self.0.committed_writes, writes.count() as u8);
     }
 
     /// What the search of `cluster` has reached so far.

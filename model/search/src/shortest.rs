@@ -35,7 +35,7 @@ pub struct Search {
 
 /// Looks for the nearest state for which `is_it` holds, and gives up after `unique_max` states, or at the limit of memory.
 pub fn search(cluster: &Cluster, unique_max: usize, is_it: impl Fn(&State) -> bool) -> Search {
-    nearest(cluster, unique_max, 0, |_| false, is_it)
+    search_nearest(cluster, unique_max, 0, |_| false, is_it)
 }
 
 /// The shortest path to a state that violates a property, if there is one among the first [`UNIQUE_MAX`]
@@ -61,7 +61,7 @@ pub fn search_beyond(
     beyond: usize,
     is_it: impl Fn(&State) -> bool,
 ) -> Search {
-    nearest(cluster, unique_max, beyond, has_failed, is_it)
+    search_nearest(cluster, unique_max, beyond, has_failed, is_it)
 }
 
 /// Whether a replica has refused a message or its disk, or has failed an assertion. The model leaves such a
@@ -70,7 +70,7 @@ fn has_failed(state: &State) -> bool {
     state.all().any(|replica| replica.refused())
 }
 
-fn nearest(
+fn search_nearest(
     cluster: &Cluster,
     unique_max: usize,
     beyond: usize,
@@ -79,7 +79,7 @@ fn nearest(
 ) -> Search {
     let mut search = Search::default();
     let mut limit = unique_max;
-    let reached = pruning(cluster, prunes, |met| {
+    let reached = breadth_first_pruned(cluster, prunes, |met| {
         if met.is_new {
             search.unique += 1;
             if is_it(met.state) && search.found.is_none() {
@@ -214,11 +214,11 @@ pub(crate) fn breadth_first(
     cluster: &Cluster,
     visit: impl FnMut(Visit<'_>) -> ControlFlow<()>,
 ) -> Reached<'_> {
-    pruning(cluster, |_| false, visit)
+    breadth_first_pruned(cluster, |_| false, visit)
 }
 
 /// As [`breadth_first`], without the steps from the states that `prunes` selects.
-fn pruning(
+fn breadth_first_pruned(
     cluster: &Cluster,
     prunes: fn(&State) -> bool,
     mut visit: impl FnMut(Visit<'_>) -> ControlFlow<()>,

@@ -26,10 +26,14 @@ pub fn fewer_steps<S: Clone>(mut steps: Vec<S>, mut shows: impl FnMut(Vec<S>) ->
 }
 
 /// `path` without the steps that it does not need to reach a goal. The prefix of `cluster` stays.
-pub(crate) fn towards(cluster: &Cluster, path: &[Action], is_goal: impl Fn(&State) -> bool) -> Vec<Action> {
+pub(crate) fn path_to_goal(
+    cluster: &Cluster,
+    path: &[Action],
+    is_goal: impl Fn(&State) -> bool,
+) -> Vec<Action> {
     let (prefix, onward) = path.split_at(cluster.prefix.len());
     let onward = fewer_steps(onward.to_vec(), |steps| {
-        let (taken, end) = follow(cluster, &steps, |state, _| !is_goal(state));
+        let (taken, end) = replay_while(cluster, &steps, |state, _| !is_goal(state));
         is_goal(&end).then_some(taken)
     });
     [prefix, &onward].concat()
@@ -40,7 +44,7 @@ pub(crate) fn towards(cluster: &Cluster, path: &[Action], is_goal: impl Fn(&Stat
 ///
 /// Removing a step changes the epochs and indexes in later messages. So a step that is no longer possible is
 /// replaced by one of the same kind between the same nodes, or skipped if there is none.
-pub(crate) fn follow(
+pub(crate) fn replay_while(
     cluster: &Cluster,
     steps: &[Action],
     mut goes_on: impl FnMut(&State, Arrival<'_>) -> bool,

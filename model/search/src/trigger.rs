@@ -26,7 +26,7 @@ pub struct Trigger {
 impl Trigger {
     /// Watches `mutant`. Rules are `'static`, so each call leaks about a hundred bytes.
     pub fn watch(mutant: &Mutant) -> Trigger {
-        let rules = Box::leak(Box::new(Compared(Comparison {
+        let rules = Box::leak(Box::new(ComparedMutation(Comparison {
             mutant: mutant.rules,
             has_differed: AtomicBool::new(false),
         })));
@@ -70,13 +70,13 @@ pub(crate) struct Comparison {
 
 impl Comparison {
     /// Returns the mutant's result of `call`, and records whether the correct result differs.
-    pub(crate) fn answer<T: PartialEq>(&self, call: impl Fn(&DynRules) -> T) -> T {
-        self.change(&mut (), |rules, ()| call(rules))
+    pub(crate) fn compare_answer<T: PartialEq>(&self, call: impl Fn(&DynRules) -> T) -> T {
+        self.compare_change(&mut (), |rules, ()| call(rules))
     }
 
     /// Runs `call` on `state` with the mutant's rules. Records whether the correct rules would give another
     /// result or state.
-    fn change<S: Clone + PartialEq, T: PartialEq>(
+    fn compare_change<S: Clone + PartialEq, T: PartialEq>(
         &self,
         state: &mut S,
         call: impl Fn(&DynRules, &mut S) -> T,
@@ -93,10 +93,10 @@ impl Comparison {
     }
 }
 
-struct Compared(Comparison);
+struct ComparedMutation(Comparison);
 
 /// Only the mutant's own `step` calls the hooks that are not forwarded here.
-impl Mutation for Compared {
+impl Mutation for ComparedMutation {
     fn rules(&self) -> &dyn Rules {
         &self.0
     }
@@ -116,57 +116,61 @@ impl Mutation for Compared {
     }
 
     fn edit_recovery(&self, found: &mut Recovery<MemLog>) {
-        self.0.change(found, |rules, found| rules.edit_recovery(found));
+        self.0
+            .compare_change(found, |rules, found| rules.edit_recovery(found));
     }
 
     fn cuts_damage(&self) -> bool {
-        self.0.answer(|rules| rules.cuts_damage())
+        self.0.compare_answer(|rules| rules.cuts_damage())
     }
 
     fn session_read(&self, log: &MemLog, applied: EntryId, seen: EntryId) -> SessionRead {
-        self.0.answer(|rules| rules.session_read(log, applied, seen))
+        self.0
+            .compare_answer(|rules| rules.session_read(log, applied, seen))
     }
 
     fn fate(&self, log: &MemLog, applied: EntryId, at: EntryId) -> Fate {
-        self.0.answer(|rules| rules.fate(log, applied, at))
+        self.0.compare_answer(|rules| rules.fate(log, applied, at))
     }
 
     fn level_status(&self, node: &MemNode, at: EntryId, level: AckLevel) -> Reply {
-        self.0.answer(|rules| rules.level_status(node, at, level))
+        self.0.compare_answer(|rules| rules.level_status(node, at, level))
     }
 
     fn stale_read(&self, node: &MemNode, key: &Bytes) -> Reply {
-        self.0.answer(|rules| rules.stale_read(node, key))
+        self.0.compare_answer(|rules| rules.stale_read(node, key))
     }
 
     fn awaits_expiry(&self, node: &MemNode, request: &RequestBody, arrived_ms: u64) -> bool {
         self.0
-            .answer(|rules| rules.awaits_expiry(node, request, arrived_ms))
+            .compare_answer(|rules| rules.awaits_expiry(node, request, arrived_ms))
     }
 
     fn removal_for(&self, node: &MemNode, waiting: &[RequestBody], now_ms: u64) -> Option<RequestBody> {
-        self.0.answer(|rules| rules.removal_for(node, waiting, now_ms))
+        self.0
+            .compare_answer(|rules| rules.removal_for(node, waiting, now_ms))
     }
 
     fn confirms(&self, node: &MemNode, absences: &Absences) -> bool {
-        self.0.answer(|rules| rules.confirms(node, absences))
+        self.0.compare_answer(|rules| rules.confirms(node, absences))
     }
 
     fn merge(&self, one: &Token, other: &Token) -> Option<Merge> {
-        self.0.answer(|rules| rules.merge(one, other))
+        self.0.compare_answer(|rules| rules.merge(one, other))
     }
 
     fn leaves_in_doubt(&self, lower: EntryId, higher: EntryId) -> bool {
-        self.0.answer(|rules| rules.leaves_in_doubt(lower, higher))
+        self.0
+            .compare_answer(|rules| rules.leaves_in_doubt(lower, higher))
     }
 
     fn fall_back(&self, request: RequestBody) -> RequestBody {
-        self.0.answer(|rules| rules.fall_back(request.clone()))
+        self.0.compare_answer(|rules| rules.fall_back(request.clone()))
     }
 
     fn receive(&self, read: &mut Read, token: &mut Token, reply: &Reply) -> Next {
         let mut both = (*read, *token);
-        let next = self.0.change(&mut both, |rules, (read, token)| {
+        let next = self.0.compare_change(&mut both, |rules, (read, token)| {
             rules.receive(read, token, reply)
         });
         (*read, *token) = both;
@@ -174,20 +178,22 @@ impl Mutation for Compared {
     }
 
     fn record_write(&self, token: &mut Token, at: EntryId) {
-        self.0.change(token, |rules, token| rules.record_write(token, at));
+        self.0
+            .compare_change(token, |rules, token| rules.record_write(token, at));
     }
 
     fn forget(&self, token: &mut Token, lost: &LostRange) {
-        self.0.change(token, |rules, token| rules.forget(token, lost));
+        self.0
+            .compare_change(token, |rules, token| rules.forget(token, lost));
     }
 
     fn hear(&self, directory: &mut Directory, result: Elected) {
         self.0
-            .change(directory, |rules, directory| rules.hear(directory, result));
+            .compare_change(directory, |rules, directory| rules.hear(directory, result));
     }
 
     fn correct(&self, directory: &mut Directory, leader: Option<NodeId>) {
         self.0
-            .change(directory, |rules, directory| rules.correct(directory, leader));
+            .compare_change(directory, |rules, directory| rules.correct(directory, leader));
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::check::ScopeReport;
 use crate::coverage::{Section, Seen, exceptions};
-use crate::matrix::letter;
+use crate::matrix::column_letter;
 use katakv_model_actors::{ScopeSet, scopes};
 use std::fmt::Write;
 
@@ -22,11 +22,11 @@ pub fn unseen(reports: &[ScopeReport]) -> Vec<Unseen> {
         let names = section.names().into_iter().enumerate();
         names.map(move |(place, name)| (section, place, name))
     });
-    all.filter(|(section, place, _)| !seen_by(reports, *section, *place).any(|seen| seen))
+    all.filter(|(section, place, _)| !seen_per_scope(reports, *section, *place).any(|seen| seen))
         .map(|(section, _, name)| Unseen {
             section,
             name,
-            reason: reason(section, name),
+            reason: exception_reason(section, name),
         })
         .collect()
 }
@@ -44,11 +44,11 @@ pub fn is_whole(reports: &[ScopeReport]) -> Option<bool> {
         .all(|scope| exhausted(scope.name));
     let unseen = unseen(reports);
     let without_reason = unseen.iter().any(|unseen| unseen.reason.is_none());
-    all.then(|| !without_reason && out_of_date(&unseen).is_empty())
+    all.then(|| !without_reason && outdated_exceptions(&unseen).is_empty())
 }
 
 /// The exceptions that have occurred after all, or that do not exist.
-fn out_of_date(unseen: &[Unseen]) -> Vec<&'static str> {
+fn outdated_exceptions(unseen: &[Unseen]) -> Vec<&'static str> {
     let is_unseen = |section: Section, name: &str| {
         unseen
             .iter()
@@ -61,12 +61,12 @@ fn out_of_date(unseen: &[Unseen]) -> Vec<&'static str> {
         .collect()
 }
 
-fn reason(section: Section, name: &str) -> Option<&'static str> {
+fn exception_reason(section: Section, name: &str) -> Option<&'static str> {
     let is_it = |excuse: &&(Section, &str, &'static str)| (excuse.0, excuse.1) == (section, name);
     exceptions::ALL.iter().find(is_it).map(|(_, _, reason)| *reason)
 }
 
-fn seen_by(reports: &[ScopeReport], section: Section, place: usize) -> impl Iterator<Item = bool> {
+fn seen_per_scope(reports: &[ScopeReport], section: Section, place: usize) -> impl Iterator<Item = bool> {
     let seen = move |seen: &Seen| seen.contains(&(section, place));
     reports
         .iter()
@@ -77,16 +77,16 @@ fn seen_by(reports: &[ScopeReport], section: Section, place: usize) -> impl Iter
 pub fn render(reports: &[ScopeReport]) -> String {
     let mut text = String::new();
     for (place, report) in reports.iter().enumerate() {
-        let _ = writeln!(text, "{} {}", letter(place), report.scope.name);
+        let _ = writeln!(text, "{} {}", column_letter(place), report.scope.name);
     }
     for section in Section::ALL {
         let names = section.names();
         let width = names.iter().map(|name| name.chars().count()).max().unwrap_or(0);
         let _ = writeln!(text, "\n{}", section.name());
         for (place, name) in names.iter().enumerate() {
-            let marks: String = seen_by(reports, section, place)
+            let marks: String = seen_per_scope(reports, section, place)
                 .enumerate()
-                .map(|(scope, seen)| if seen { letter(scope) } else { '.' })
+                .map(|(scope, seen)| if seen { column_letter(scope) } else { '.' })
                 .collect();
             let _ = writeln!(text, "  {name:<width$}  {marks}");
         }
@@ -109,7 +109,7 @@ pub fn render(reports: &[ScopeReport]) -> String {
     match whole {
         None => text.push_str("They may occur in other scopes: run the set `full` for a verdict.\n"),
         Some(_) => {
-            for name in out_of_date(&unseen) {
+            for name in outdated_exceptions(&unseen) {
                 let _ = writeln!(
                     text,
                     "  {name}: THE REASON IS OUT OF DATE: it has occurred, or does not exist"

@@ -1,6 +1,6 @@
 //! Limits for work that cannot be asked to stop, such as parsing a large file.
 
-use crate::progress::{HAS_LACKED_MEMORY, POLL, is_out_of_memory, memory_mib_max, share};
+use crate::progress::{HAS_LACKED_MEMORY, POLL_INTERVAL, is_out_of_memory, memory_fraction, memory_mib_max};
 use katakv_model_actors::Stop;
 use katakv_model_process::{memory, terminal::note};
 use std::sync::OnceLock;
@@ -29,7 +29,7 @@ pub(crate) fn release_memory() {
 }
 
 /// Caps the duration `usual` at the user's time limit. A limit of zero counts as one second.
-pub(crate) fn shortened(usual: Duration) -> Duration {
+pub(crate) fn cap_at_time_limit(usual: Duration) -> Duration {
     let limit = SEARCH_SECONDS_MAX.get().copied();
     limit.map_or(usual, |seconds| usual.min(Duration::from_secs(seconds.max(1))))
 }
@@ -50,7 +50,7 @@ pub fn limit_searches(seconds: u64) {
 pub fn within_free_memory(stop: Stop) -> Stop {
     release_memory();
     let limit = PROCESS_MIB_MAX.get().copied();
-    let room = limit.unwrap_or_else(|| share(memory::free_mib(), 3, 4));
+    let room = limit.unwrap_or_else(|| memory_fraction(memory::free_mib(), 3, 4));
     Stop {
         memory_mib_max: stop.memory_mib_max.min(room),
         seconds_max: SEARCH_SECONDS_MAX.get().copied().unwrap_or(stop.seconds_max),
@@ -88,12 +88,12 @@ impl Deadline {
         Ok(())
     }
 
-    /// Returns true at most once per `POLL` interval, because measuring memory on every check would be too
+    /// Returns true at most once per `POLL_INTERVAL`, because measuring memory on every check would be too
     /// slow.
     fn is_time_to_poll(&mut self, now: Instant) -> bool {
         let is_time = now >= self.next_poll;
         if is_time {
-            self.next_poll = now + POLL;
+            self.next_poll = now + POLL_INTERVAL;
         }
         is_time
     }
@@ -113,7 +113,7 @@ pub fn is_exceeded(stop: &Stop, started: Instant) -> bool {
 /// and exits the process with `code`.
 pub fn within<T>(stop: Stop, what: &str, code: u8, work: impl FnOnce() -> T) -> T {
     let started = Instant::now();
-    poll_during(POLL, work, || {
+    poll_during(POLL_INTERVAL, work, || {
         if is_exceeded(&stop, started) {
             let seconds = stop.seconds_max;
             let mib = memory_mib_max(&stop);
@@ -149,7 +149,10 @@ mod tests {
         let mut tiny = scopes::find("tiny").unwrap();
         tiny.stop.memory_mib_max = u64::MAX;
         assert!(within_free_memory(tiny.stop).memory_mib_max < 1 << 24);
-        assert_eq!([Some(120), None].map(|mib| share(mib, 2, 3)), [80, u64::MAX]);
+        assert_eq!(
+            [Some(120), None].map(|mib| memory_fraction(mib, 2, 3)),
+            [80, u64::MAX]
+        );
         tiny.stop.memory_mib_max = 1;
         assert!(!is_out_of_memory(1, &tiny.stop) && !has_lacked_memory());
         let search =

@@ -155,7 +155,7 @@ impl Coverage {
                 self.mark(Section::Requests, RequestKind::of(&request.body) as usize);
             }
         }
-        self.entries(step);
+        self.mark_applied_entries(step);
         for effect in step.effects() {
             self.mark(Section::Effects, EffectKind::of(effect) as usize);
             match effect {
@@ -163,7 +163,7 @@ impl Coverage {
                     self.mark(Section::Messages, MessageKind::of(message) as usize);
                 }
                 Effect::Reply { reply, .. } => self.mark(Section::Replies, ReplyKind::of(reply) as usize),
-                Effect::Persist(record) => self.record(record),
+                Effect::Persist(record) => self.mark_record(record),
                 Effect::Arm(_) => {}
             }
         }
@@ -175,7 +175,7 @@ impl Coverage {
     }
 
     /// Marks the entries that a replica applies.
-    fn entries(&self, step: &Step<'_>) {
+    fn mark_applied_entries(&self, step: &Step<'_>) {
         if let Some((before, after)) = step.replica() {
             let log = after.node().log();
             let applied = before.node().applied().index.next().0..=after.node().applied().index.0;
@@ -185,7 +185,7 @@ impl Coverage {
         }
     }
 
-    fn record(&self, record: &Record) {
+    fn mark_record(&self, record: &Record) {
         // Without `..`, so a new part does not compile until it is counted.
         let Record { hard, tail, base } = record;
         let parts = [

@@ -1,6 +1,6 @@
 //! Pairs of features. Two features can each be correct alone and wrong together, such as a TTL and a retry,
 //! or a snapshot and a crash. So each pair must occur together in some scope that is searched exhaustively,
-//! unless `EXCUSED` gives a reason.
+//! unless `EXCUSED_PAIRS` gives a reason.
 //!
 //! The features of a scope follow from its bounds. `features` names every bound, so a new one does not
 //! compile until it is decided here which feature it is.
@@ -10,7 +10,7 @@ use katakv_model_actors::{Loss, NetworkKind, Scope, ScopeSet, Start, StoreAfterC
 
 /// The pairs that need no scope, with reasons. Each row pairs its first feature with every feature in its
 /// list.
-const EXCUSED: &[(&str, &[&str], &str)] = &[
+const EXCUSED_PAIRS: &[(&str, &[&str], &str)] = &[
     (
         "delete",
         &[
@@ -267,7 +267,7 @@ pub fn missing_and_out_of_date() -> (Vec<Pair>, Vec<Pair>) {
             .iter()
             .any(|features| has(features, one) && has(features, other))
     };
-    let excused = EXCUSED
+    let excused = EXCUSED_PAIRS
         .iter()
         .flat_map(|(one, others, _)| others.iter().map(|other| (*one, *other)));
     let excused: Vec<Pair> = excused.collect();

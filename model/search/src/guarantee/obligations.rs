@@ -39,19 +39,19 @@ fn nothing_is_violated(report: &GuaranteeReport<'_>) -> Option<String> {
 
 fn each_scope_shows_its_witnesses(report: &GuaranteeReport<'_>) -> Option<String> {
     let mut exhausted = report.scopes.iter().filter(|it| it.exhausted);
-    exhausted.find_map(|it| Some(never_happens(it.missing.first()?, it.scope.name)))
+    exhausted.find_map(|it| Some(never_happens_text(it.missing.first()?, it.scope.name)))
 }
 
 fn nothing_required_is_impossible(report: &GuaranteeReport<'_>) -> Option<String> {
     let (name, scope) = *report.impossible.first()?;
-    let mut why = never_happens(name, scope);
+    let mut why = never_happens_text(name, scope);
     if report.scopes.iter().all(|it| it.scope.name != scope) {
         why += " in a separate search with that scope's built-in bounds";
     }
     Some(why)
 }
 
-fn never_happens(name: &str, scope: &str) -> String {
+fn never_happens_text(name: &str, scope: &str) -> String {
     format!("“{name}” must happen in {scope}, and never does")
 }
 

@@ -35,12 +35,13 @@ pub static BUILT_IN: [BuiltIn; 5] = [
         one_stays_away: true,
         is_about_writes: false,
         goal: |at| {
-            running(at)
-                .any(|leader| leader.serving() && running(at).all(|other| other.epoch() <= leader.epoch()))
+            running_members(at).any(|leader| {
+                leader.serving() && running_members(at).all(|other| other.epoch() <= leader.epoch())
+            })
         },
         missing: |at| {
             Some(joined(
-                running(at).map(|node| format!("{} {}", node.id(), standing(node))),
+                running_members(at).map(|node| format!("{} {}", node.id(), standing(node))),
                 "; ",
             ))
         },
@@ -56,7 +57,7 @@ pub static BUILT_IN: [BuiltIn; 5] = [
         one_stays_away: true,
         is_about_writes: true,
         goal: |at| {
-            running(at).all(|node| {
+            running_members(at).all(|node| {
                 at.state
                     .all()
                     .all(|other| other.node().commit() <= node.applied().index)
@@ -72,7 +73,9 @@ pub static BUILT_IN: [BuiltIn; 5] = [
         ],
         one_stays_away: true,
         is_about_writes: true,
-        goal: |at| running(at).all(|node| at.state.history.acks.iter().all(|ack| answers(at, node, ack))),
+        goal: |at| {
+            running_members(at).all(|node| at.state.history.acks.iter().all(|ack| answers(at, node, ack)))
+        },
         missing: unanswered_session,
     },
     BuiltIn {
@@ -81,9 +84,9 @@ pub static BUILT_IN: [BuiltIn; 5] = [
         scopes: &["production with client=none,disks=Immediate,pre_votes=0"],
         one_stays_away: true,
         is_about_writes: false,
-        goal: |at| !running(at).any(MemNode::checks_rollback),
+        goal: |at| !running_members(at).any(MemNode::checks_rollback),
         missing: |at| {
-            let node = running(at).find(|node| node.checks_rollback())?;
+            let node = running_members(at).find(|node| node.checks_rollback())?;
             let peers = joined(node.unanswered(), " and ");
             Some(format!("{} still waits for an answer from {peers}", node.id()))
         },
@@ -94,13 +97,13 @@ pub static BUILT_IN: [BuiltIn; 5] = [
         scopes: &["move-production with client=none,leaving=[0,2],pre_votes=0,stage=none"],
         one_stays_away: false,
         is_about_writes: false,
-        goal: |at| running(at).all(|node| node.members().moving.is_none()),
+        goal: |at| running_members(at).all(|node| node.members().moving.is_none()),
         missing: unfinished_move,
     },
 ];
 
 /// The members of the group, except for the node that stays down.
-fn running<'a>(at: &'a Moment<'_>) -> impl Iterator<Item = &'a MemNode> {
+fn running_members<'a>(at: &'a Moment<'_>) -> impl Iterator<Item = &'a MemNode> {
     let nodes = at.state.all().map(|replica| replica.node());
     nodes.filter(|node| Some(node.id()) != at.away && properties::is_member(at.state, node.id()))
 }
@@ -115,7 +118,7 @@ fn unapplied_entry(at: &Moment<'_>) -> Option<String> {
         .all()
         .map(|replica| replica.node())
         .max_by_key(|node| node.commit())?;
-    let behind = running(at).find(|node| node.applied().index < ahead.commit())?;
+    let behind = running_members(at).find(|node| node.applied().index < ahead.commit())?;
     let index = behind.applied().index.next();
     let id = EntryId::new(ahead.log().epoch_at(index)?, index);
     let entry = ahead
@@ -132,7 +135,7 @@ fn unapplied_entry(at: &Moment<'_>) -> Option<String> {
 }
 
 fn unanswered_session(at: &Moment<'_>) -> Option<String> {
-    running(at).find_map(|node| {
+    running_members(at).find_map(|node| {
         let ack = at.state.history.acks.iter().find(|ack| !answers(at, node, ack))?;
         Some(format!(
             "{} has applied {}, and would tell the session that wrote v{} ({}) that it is not caught up",
@@ -145,7 +148,7 @@ fn unanswered_session(at: &Moment<'_>) -> Option<String> {
 }
 
 fn unfinished_move(at: &Moment<'_>) -> Option<String> {
-    let (node, moving) = running(at).find_map(|node| Some((node.id(), node.members().moving?)))?;
+    let (node, moving) = running_members(at).find_map(|node| Some((node.id(), node.members().moving?)))?;
     let last = at.state.find(moving.to)?.node().log().last();
     let log = if last == EntryId::ZERO {
         "is empty".to_owned()

@@ -23,7 +23,7 @@ use std::iter;
 use std::sync::Arc;
 
 /// How many epochs beyond the scope's bound a fair run is followed.
-const EPOCHS_BEYOND: u64 = 12;
+const EXTRA_EPOCHS_MAX: u64 = 12;
 
 /// A state, and the phase of the run in which it occurs.
 #[derive(Clone)]
@@ -114,7 +114,8 @@ impl Point {
         (self.is_fair() && state.history.lost != 0).then_some(())?;
         let cannot_vote = |id: NodeId| {
             let node = state.replica(id).node();
-            state.history.lost & bit(id) != 0 && (!node.membership().is_voter() || node.checks_rollback())
+            state.history.lost & node_bit(id) != 0
+                && (!node.membership().is_voter() || node.checks_rollback())
         };
         let nodes = state.all().map(|replica| replica.node());
         let latest = nodes.max_by_key(|node| (node.log().last().epoch, node.log().last().index))?;
@@ -216,10 +217,14 @@ impl Runs {
         }
         let renamed = state.canonical_renamings(self.fair.scope.symmetry).map(|names| {
             let fired = ids(state)
-                .filter(|id| fired & bit(*id) != 0)
-                .map(|id| bit(names.name(id)))
+                .filter(|id| fired & node_bit(*id) != 0)
+                .map(|id| node_bit(names.name(id)))
                 .sum::<u8>();
-            mix([own, fired.into(), away.map_or(0, |id| bit(names.name(id))).into()])
+            mix([
+                own,
+                fired.into(),
+                away.map_or(0, |id| node_bit(names.name(id))).into(),
+            ])
         });
         renamed.min().expect("a state has canonical names")
     }
@@ -318,7 +323,7 @@ impl Runs {
         if !busy.is_empty()
             || state
                 .all()
-                .any(|replica| replica.node().epoch().0 > self.fair.scope.epochs + EPOCHS_BEYOND)
+                .any(|replica| replica.node().epoch().0 > self.fair.scope.epochs + EXTRA_EPOCHS_MAX)
         {
             return busy;
         }
@@ -327,7 +332,9 @@ impl Runs {
             timer: state.replica(node).timer(),
         };
         let leaders = running().filter(|id| state.replica(*id).timer() == Timer::Heartbeat);
-        let led = Vec::from_iter(leaders.flat_map(|leader| self.restarted_by(state, &timeout(leader))));
+        let led = Vec::from_iter(
+            leaders.flat_map(|leader| self.nodes_with_restarted_timers(state, &timeout(leader))),
+        );
         let is_due = |id: &NodeId| {
             !led.contains(id)
                 && !state.replica(*id).node().is_empty_learner()
@@ -335,7 +342,7 @@ impl Runs {
         };
         let due = Vec::from_iter(running().filter(is_due));
         let in_round = |fired| {
-            if due.iter().all(|id| fired & bit(*id) != 0) {
+            if due.iter().all(|id| fired & node_bit(*id) != 0) {
                 0
             } else {
                 fired
@@ -343,13 +350,13 @@ impl Runs {
         };
         let fired = in_round(fired);
         due.iter()
-            .filter(|id| fired & bit(**id) == 0)
-            .map(|id| (timeout(*id), in_round(fired | bit(*id))))
+            .filter(|id| fired & node_bit(**id) == 0)
+            .map(|id| (timeout(*id), in_round(fired | node_bit(*id))))
             .collect()
     }
 
     /// The nodes whose election timers `heartbeat` would restart. Nothing is in flight in `state`.
-    fn restarted_by(&self, state: &State, heartbeat: &Action) -> Vec<NodeId> {
+    fn nodes_with_restarted_timers(&self, state: &State, heartbeat: &Action) -> Vec<NodeId> {
         let sent = self
             .fair
             .perform(state, heartbeat)
@@ -420,6 +427,6 @@ fn ids(state: &State) -> impl Iterator<Item = NodeId> {
     state.all().map(|replica| replica.node().id())
 }
 
-fn bit(node: NodeId) -> u8 {
+fn node_bit(node: NodeId) -> u8 {
     1 << node.0
 }

@@ -15,8 +15,8 @@ pub(super) struct Graph {
     /// For each expanded point: its range in `edges`, and whether those edges are timeouts.
     expanded: Vec<(Range<u32>, bool)>,
     edges: Vec<u32>,
-    /// A point on a cycle without a timeout, if [`Graph::cycle`] has found one. Such a cycle is not fair, so
-    /// it is no counterexample. But the search then cannot show that the property holds.
+    /// A point on a cycle without a timeout, if [`Graph::find_cycle`] has found one. Such a cycle is not
+    /// fair, so it is no counterexample. But the search then cannot show that the property holds.
     pub(super) unfair_cycle: Option<usize>,
 }
 
@@ -38,7 +38,7 @@ impl Graph {
     }
 
     /// Whether the goal was ever owed for a step.
-    pub(super) fn has_owed(&self) -> bool {
+    pub(super) fn was_goal_ever_owed(&self) -> bool {
         !self.edges.is_empty()
     }
 
@@ -58,7 +58,7 @@ impl Graph {
     }
 
     /// The shortest path to the point `to`, as the index of the step to take at each point.
-    pub(super) fn choices(&self, to: usize) -> Vec<usize> {
+    pub(super) fn choices_leading_to(&self, to: usize) -> Vec<usize> {
         let backwards = iter::successors(Some(to), |point| Some(self.points[*point].1 as usize));
         let mut choices = Vec::from_iter(
             backwards
@@ -73,12 +73,12 @@ impl Graph {
     pub(super) fn depth(&self) -> usize {
         self.expanded()
             .checked_sub(1)
-            .map_or(0, |last| self.choices(last).len())
+            .map_or(0, |last| self.choices_leading_to(last).len())
     }
 
     /// Finds a cycle with a timeout. Returns its shallowest point at which a timer fires, and the keys of the
     /// points that lead from there back to that point.
-    pub(super) fn cycle(&mut self) -> Option<(usize, Vec<u64>)> {
+    pub(super) fn find_cycle(&mut self) -> Option<(usize, Vec<u64>)> {
         let mut visits = vec![Visit::Never; self.expanded.len()];
         let mut roots = 0..visits.len();
         let mut path = Vec::<(usize, Range<u32>)>::new();
@@ -131,7 +131,7 @@ mod tests {
                 graph.add(10 + point as u64, (0, 0));
                 graph.expand(edges, point == timeout);
             }
-            (graph.cycle(), graph.unfair_cycle.is_some())
+            (graph.find_cycle(), graph.unfair_cycle.is_some())
         };
         assert_eq!(
             cycle(&[&[1, 2], &[3], &[3], &[4]], 3),

@@ -12,7 +12,7 @@ use katakv_model_actors::{Action, Cluster, scopes};
 use katakv_model_mutants::Mutant;
 use katakv_model_trace::{Claimed, FairRun, Trace};
 
-const MORE_TIMEOUTS: &str =
+const MORE_TIMEOUTS_BOUNDS: &str =
     "epochs=100,heartbeats=100,pre_votes=100,unanswered=true,unsteady=[],skip_no_op_deliveries=false";
 
 /// The index of the latest earlier point that equals the last point, with a timeout between the two. `None`
@@ -68,7 +68,7 @@ impl<'a> Followed<'a> {
         let start = since + find_cycle_start(&self.points[since..])?;
         let is_excused = self.points[start..]
             .iter()
-            .any(|point| self.property.excuses(point));
+            .any(|point| self.property.is_excused_at(point));
         (!is_excused).then(|| steps(&self.points[..=start]).count() + 1)
     }
 }
@@ -130,7 +130,7 @@ impl Liveness {
             cycle_from: cycle_start.map(|start| steps(&points[..=start]).count() + 1),
         };
         let networks = ["", ",network=Unordered"];
-        let wider = networks.map(|network| scopes::with(scope, &format!("{MORE_TIMEOUTS}{network}")));
+        let wider = networks.map(|network| scopes::with(scope, &format!("{MORE_TIMEOUTS_BOUNDS}{network}")));
         let scopes = [scope].into_iter().chain(wider.into_iter().flatten());
         let mut traces = scopes.map(|scope| Trace::new(scope.name, mutant, all.clone()));
         let mut omitted_steps = String::new();

@@ -5,7 +5,7 @@ use super::{BuiltIn, Liveness, Point, Runs, lasso};
 use crate::advice;
 use crate::exhaustive::Exhaustive;
 use crate::own::Trouble;
-use crate::progress::{POLL, Progress};
+use crate::progress::{POLL_INTERVAL, Progress};
 use crate::verdict::Verdict;
 use katakv_model_actors::Action;
 use katakv_model_actors::world::digest::mix;
@@ -14,14 +14,15 @@ use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
 /// The advice for a goal that is true from the start.
-const AGAIN: &str = "With `--whenever true` the goal must become true again whenever it is false";
+const WHENEVER_TRUE_ADVICE: &str =
+    "With `--whenever true` the goal must become true again whenever it is false";
 
 /// The most times that a path goes round a cycle. Three replicas have six renamings, so a cycle that closes
 /// only up to a renaming closes exactly within this many laps.
 const LAPS_MAX: usize = 7;
 
 /// Why a search has ended.
-pub(super) enum End {
+pub(super) enum SearchEnd {
     Exhausted(Exhaustive),
     Limit,
     /// A counterexample: the choices that lead into the cycle, and the keys of the points around it.
@@ -63,28 +64,28 @@ impl<'a> Search<'a> {
 
     /// Searches breadth-first. Looks for a cycle each time that the graph has doubled, so that it can find
     /// one even in a scope that is too large to exhaust.
-    pub(super) fn run(&mut self, progress: &mut dyn FnMut(&Progress)) -> End {
+    pub(super) fn run(&mut self, progress: &mut dyn FnMut(&Progress)) -> SearchEnd {
         let stopped = self.expand_all(progress).err();
         let exhaustive = Exhaustive::of(&self.runs.faulty, self.graph.len(), self.graph.expanded());
-        match stopped.unwrap_or(exhaustive.map_or(End::Limit, End::Exhausted)) {
-            End::Exhausted(_) | End::Limit if let Err(cycle) = self.has_no_cycle() => cycle,
+        match stopped.unwrap_or(exhaustive.map_or(SearchEnd::Limit, SearchEnd::Exhausted)) {
+            SearchEnd::Exhausted(_) | SearchEnd::Limit if let Err(cycle) = self.check_no_cycle() => cycle,
             end => end,
         }
     }
 
     /// A point from which the search could not decide what happens.
-    fn undecided(&self) -> Option<usize> {
+    fn undecided_point(&self) -> Option<usize> {
         self.cut.or(self.graph.unfair_cycle)
     }
 
     /// The verdict, whether the property was exercised, and the verdict in words.
-    pub(super) fn verdict(&self, end: &End) -> (Verdict, bool, String) {
+    pub(super) fn verdict(&self, end: &SearchEnd) -> (Verdict, bool, String) {
         let open = |why: &str| (Verdict::NotExhausted, true, why.to_owned());
         let idle = |why: &str| (Verdict::NotExhausted, false, format!("not exercised: {why}"));
         let holds = |how: &str| (Verdict::Holds, true, format!("holds {how}"));
         match end {
-            End::Cycle(..) | End::Error(..) => (Verdict::Fails, true, "VIOLATED".to_owned()),
-            End::Limit => {
+            SearchEnd::Cycle(..) | SearchEnd::Error(..) => (Verdict::Fails, true, "VIOLATED".to_owned()),
+            SearchEnd::Limit => {
                 let scope = &self.runs.faulty.scope;
                 let seconds = self.started.elapsed().as_secs_f64();
                 let limit = advice::exceeded(&scope.stop, self.graph.len(), seconds, memory::resident_mib());
@@ -96,7 +97,7 @@ impl<'a> Search<'a> {
                     advice::smaller_bounds(scope)
                 ))
             }
-            _ if self.undecided().is_some() => {
+            _ if self.undecided_point().is_some() => {
                 open("not decided: in some runs, elections or messages go on without end")
             }
             _ if !self.has_applied => idle("its condition never applied"),
@@ -105,35 +106,39 @@ impl<'a> Search<'a> {
             {
                 idle("the scope has no write")
             }
-            _ if self.graph.has_owed() => holds("in every fair run"),
+            _ if self.graph.was_goal_ever_owed() => holds("in every fair run"),
             _ if !self.property.is_owed_once() => holds("at once, so nothing had to happen"),
             _ if self.property.one_stays_away => idle(&format!(
-                "the goal is reached before a node stays away for a step. {AGAIN}"
+                "the goal is reached before a node stays away for a step. {WHENEVER_TRUE_ADVICE}"
             )),
-            _ => holds(&format!("at once, so nothing had to happen. {AGAIN}")),
+            _ => holds(&format!(
+                "at once, so nothing had to happen. {WHENEVER_TRUE_ADVICE}"
+            )),
         }
     }
 
     /// The points of the run that shows why the search has ended, and the index of the point where its cycle
     /// begins.
-    pub(super) fn run_to_show(&mut self, end: &End) -> (Option<Vec<Point>>, Option<usize>) {
+    pub(super) fn run_to_show(&mut self, end: &SearchEnd) -> (Option<Vec<Point>>, Option<usize>) {
         match end {
-            End::Cycle(choices, cycle) => {
+            SearchEnd::Cycle(choices, cycle) => {
                 let entry = self.runs.faulty.prefix.len() + choices.len();
                 let points = self.path(choices, cycle);
                 let start = lasso::find_cycle_start(&points[entry..]).map(|start| entry + start);
                 (Some(points), start)
             }
-            End::Error(choices, _) => (Some(self.path(choices, &[])), None),
-            End::Exhausted(_) => {
-                let choices = self.undecided().map(|point| self.graph.choices(point));
+            SearchEnd::Error(choices, _) => (Some(self.path(choices, &[])), None),
+            SearchEnd::Exhausted(_) => {
+                let choices = self
+                    .undecided_point()
+                    .map(|point| self.graph.choices_leading_to(point));
                 (choices.map(|choices| self.path(&choices, &[])), None)
             }
-            End::Limit => (None, None),
+            SearchEnd::Limit => (None, None),
         }
     }
 
-    fn expand_all(&mut self, progress: &mut dyn FnMut(&Progress)) -> Result<(), End> {
+    fn expand_all(&mut self, progress: &mut dyn FnMut(&Progress)) -> Result<(), SearchEnd> {
         let stop = self.runs.faulty.scope.stop;
         let is_owed_once = self.property.is_owed_once();
         self.has_applied = is_owed_once;
@@ -157,7 +162,7 @@ impl<'a> Search<'a> {
             } else {
                 Vec::new()
             };
-            let is_excused = self.property.excuses(&point);
+            let is_excused = self.property.is_excused_at(&point);
             self.has_excused |= is_excused && was_owed;
             if is_open && steps.is_empty() && !is_excused {
                 self.cut.get_or_insert(from);
@@ -165,7 +170,7 @@ impl<'a> Search<'a> {
             let fires = matches!(steps.first().and_then(Point::step), Some(Action::Timeout { .. }));
             states += steps.len();
             for (choice, next) in steps.into_iter().enumerate() {
-                let choices = |graph: &Graph| [graph.choices(from), vec![choice]].concat();
+                let choices = |graph: &Graph| [graph.choices_leading_to(from), vec![choice]].concat();
                 let is_owed = self.is_owed(was_owed, &next, choices)?;
                 let (to, is_new) = self.graph.add(self.key(&next, is_owed), (from, choice));
                 edges.extend((is_owed && was_owed && next.is_fair() && !is_excused).then_some(to));
@@ -173,31 +178,31 @@ impl<'a> Search<'a> {
             }
             self.graph.expand(&edges, fires);
             if from.is_power_of_two() {
-                self.has_no_cycle()?;
+                self.check_no_cycle()?;
             }
-            if polled.elapsed() >= POLL || self.graph.len() > stop.states_max {
+            if polled.elapsed() >= POLL_INTERVAL || self.graph.len() > stop.states_max {
                 polled = Instant::now();
                 let so_far = Progress {
                     unique: self.graph.len(),
                     states,
                     queue: Some(frontier.len()),
-                    depth: self.graph.choices(from).len(),
+                    depth: self.graph.choices_leading_to(from).len(),
                     seconds: self.started.elapsed().as_secs_f64(),
                     seconds_max: stop.seconds_max,
                     memory_mib: memory::resident_mib(),
                 };
                 progress(&so_far);
                 if so_far.exceeds(&stop) {
-                    return Err(End::Limit);
+                    return Err(SearchEnd::Limit);
                 }
             }
         }
         Ok(())
     }
 
-    fn has_no_cycle(&mut self) -> Result<(), End> {
-        self.graph.cycle().map_or(Ok(()), |(entry, keys)| {
-            Err(End::Cycle(self.graph.choices(entry), keys))
+    fn check_no_cycle(&mut self) -> Result<(), SearchEnd> {
+        self.graph.find_cycle().map_or(Ok(()), |(entry, keys)| {
+            Err(SearchEnd::Cycle(self.graph.choices_leading_to(entry), keys))
         })
     }
 
@@ -211,17 +216,17 @@ impl<'a> Search<'a> {
         was_owed: bool,
         point: &Point,
         choices: impl Fn(&Graph) -> Vec<usize>,
-    ) -> Result<bool, End> {
+    ) -> Result<bool, SearchEnd> {
         if point.state.is_flagged() {
-            return Err(End::Error(choices(&self.graph), None));
+            return Err(SearchEnd::Error(choices(&self.graph), None));
         }
         let time = self.time.map(|time| time.saturating_sub(self.started.elapsed()));
         let status = self
             .property
             .goal_status(was_owed, &self.runs.faulty, point, time);
         let [is_due, is_owed] = status.map_err(|trouble| match trouble {
-            Trouble::Time => End::Limit,
-            Trouble::Error(why) => End::Error(choices(&self.graph), Some(why)),
+            Trouble::Time => SearchEnd::Limit,
+            Trouble::Error(why) => SearchEnd::Error(choices(&self.graph), Some(why)),
         })?;
         self.has_applied |= is_due;
         Ok(is_owed)

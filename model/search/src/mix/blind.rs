@@ -1,6 +1,6 @@
 //! Measures the mixed search by the mutants that it catches without knowing their scopes.
 
-use super::{Mixed, Plan, left};
+use super::{Mixed, Plan, time_left};
 use crate::check::Verdict;
 use katakv_model_actors::properties::witnesses;
 use katakv_model_mutants::Mutant;
@@ -10,7 +10,7 @@ use std::time::Instant;
 
 /// A mutant lacks a witness if the correct protocol has shown it in this many scopes, and the mutant in none
 /// of the same scopes.
-const SHOWN_MIN: usize = 12;
+const WITNESS_SCOPES_MIN: usize = 12;
 
 /// The result of the search for one mutant.
 pub struct Hunt {
@@ -26,7 +26,7 @@ pub struct Hunt {
 /// Gives each of `mutants` the same scopes, one after the other, until it is caught or the time of `plan` is over.
 pub fn hunt(plan: &Plan, mutants: &[&'static Mutant], progress: &mut dyn FnMut(String)) -> Vec<Hunt> {
     let started = Instant::now();
-    let has_time = || !left(plan.time, started).is_zero();
+    let has_time = || !time_left(plan.time, started).is_zero();
     let mut hunts = Vec::from_iter(mutants.iter().map(|mutant| Hunt {
         mutant,
         caught_by: None,
@@ -64,7 +64,7 @@ pub fn hunt(plan: &Plan, mutants: &[&'static Mutant], progress: &mut dyn FnMut(S
                 .first()
                 .map(|finding| finding.property.to_owned());
             let mut missing = hunt.mixed.missing_witnesses().into_iter();
-            let missing = missing.find(|witness| shown.get(witness) >= Some(&SHOWN_MIN));
+            let missing = missing.find(|witness| shown.get(witness) >= Some(&WITNESS_SCOPES_MIN));
             hunt.caught_by = violated.or(missing.map(|witness| format!("never seen: {witness}")));
         }
     }

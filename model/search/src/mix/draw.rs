@@ -6,15 +6,15 @@ use super::rng::Rng;
 use katakv_core::Limits;
 use katakv_model_actors::{Scope, scopes};
 
-const PLAIN: &str = "network=Ordered,disks=Immediate,start=Leading,writes=1";
+const PLAIN_BOUNDS: &str = "network=Ordered,disks=Immediate,start=Leading,writes=1";
 
-fn with(scope: Scope, bounds: &str) -> Scope {
+fn apply_bounds(scope: Scope, bounds: &str) -> Scope {
     scopes::with(scope, bounds).unwrap_or_else(|why| unreachable!("{bounds} in {}: {why}", scope.name))
 }
 
 /// Applies `bounds` to `scope`. Returns `scope` unchanged if the result would be invalid, or outside the
 /// fault model.
-fn with_if_possible(scope: Scope, bounds: &str) -> Scope {
+fn apply_bounds_if_valid(scope: Scope, bounds: &str) -> Scope {
     let other = scopes::with(scope, bounds).ok();
     other.filter(|other| !other.trusts_old_disks()).unwrap_or(scope)
 }
@@ -22,7 +22,7 @@ fn with_if_possible(scope: Scope, bounds: &str) -> Scope {
 /// Lets `feature` occur `count` times in `scope`. The features that lose disks share one key, so their losses
 /// are added up.
 fn with_feature(scope: Scope, feature: &Feature, count: usize) -> Scope {
-    let mut next = with(scope, &feature.bounds.replace('#', &count.to_string()));
+    let mut next = apply_bounds(scope, &feature.bounds.replace('#', &count.to_string()));
     if next.losses != scope.losses {
         let kinds = [scope.losses.1, next.losses.1].concat();
         next.losses = (scope.losses.0 + next.losses.0, kinds.leak());
@@ -35,16 +35,16 @@ fn with_feature(scope: Scope, feature: &Feature, count: usize) -> Scope {
 fn with_client_writes(scope: Scope, levels: &str) -> Scope {
     scope.client.map_or(scope, |client| {
         let bounds = format!("writes=0,client={{writes=[{levels}],reads={}}}", client.reads);
-        with_if_possible(scope, &bounds)
+        apply_bounds_if_valid(scope, &bounds)
     })
 }
 
 /// A small scope that allows one write, and each of the features once. A move starts in its last stage.
-pub(super) fn small(features: Features) -> Scope {
+pub(super) fn small_scope(features: Features) -> Scope {
     let add = |scope, feature| with_feature(scope, feature, 1);
-    let scope = features.each().fold(with(Scope::BASE, PLAIN), add);
-    let scope = with_client_writes(with_if_possible(scope, "stage=Last"), "Quorum");
-    with(scope, "recoverability=true")
+    let scope = features.iter().fold(apply_bounds(Scope::BASE, PLAIN_BOUNDS), add);
+    let scope = with_client_writes(apply_bounds_if_valid(scope, "stage=Last"), "Quorum");
+    apply_bounds(scope, "recoverability=true")
 }
 
 /// Draws a scope for random walks. One scope in three ignores `features`, and has a random set of upheavals
@@ -62,20 +62,20 @@ pub(super) fn walked(features: Features, rng: &mut Rng) -> Scope {
         1 => lean(features, rng),
         _ => lean(Features((rng.word() | rng.word()) as u32).upheavals(), rng),
     };
-    with(scope, "recoverability=true")
+    apply_bounds(scope, "recoverability=true")
 }
 
 /// A large scope that allows each of `features` up to four times.
 fn large(features: Features, limits: &[(usize, &[&str])], rng: &mut Rng) -> Scope {
     let add = |scope, feature| with_feature(scope, feature, 1 + rng.below(4));
-    let mut scope = features.each().fold(with(Scope::BASE, PLAIN), add);
+    let mut scope = features.iter().fold(apply_bounds(Scope::BASE, PLAIN_BOUNDS), add);
     scope.limits = Limits::of_server();
     let epochs = rng.one_of(&[2, 3, 4, 6, 9, 9]);
     let writes = 2 + rng.below(3);
     let budgets = format!("epochs={epochs},writes={writes},heartbeats=40,pre_votes=30");
     // A message without effect would stay in flight, and be tried again at each step.
-    scope = with(
-        with(scope, &budgets),
+    scope = apply_bounds(
+        apply_bounds(scope, &budgets),
         "levels=[Leader,Quorum,All],skip_no_op_deliveries=false",
     );
     if let Some(levels) = rng.one_of(&[None, Some("Quorum"), Some("Leader,Leader"), Some("Leader,All")]) {
@@ -88,7 +88,7 @@ fn large(features: Features, limits: &[(usize, &[&str])], rng: &mut Rng) -> Scop
 /// as far in such a scope.
 fn lean(features: Features, rng: &mut Rng) -> Scope {
     let scope = large(features, OTHER_LIMITS, rng);
-    let scope = with(
+    let scope = apply_bounds(
         scope,
         "pre_vote=false,push_commit=false,quorum_heartbeats=0,no_ops=false",
     );
@@ -103,13 +103,13 @@ fn lean(features: Features, rng: &mut Rng) -> Scope {
         (50, &["epochs=2", "epochs=2", "epochs=3"]),
         (if scope.writes > 0 { 40 } else { 0 }, &["writes=0", "writes=1"]),
     ];
-    varied(with(scope, timers), &fewer, rng)
+    varied(apply_bounds(scope, timers), &fewer, rng)
 }
 
 fn varied(scope: Scope, variations: &[(usize, &[&str])], rng: &mut Rng) -> Scope {
     variations.iter().fold(scope, |scope, (percent, bounds)| {
         match rng.below(100) < *percent {
-            true => with_if_possible(scope, rng.one_of(bounds)),
+            true => apply_bounds_if_valid(scope, rng.one_of(bounds)),
             false => scope,
         }
     })
@@ -124,7 +124,7 @@ mod tests {
         let mut rng = Rng::new([1]);
         let triples = Features::combinations(3).into_iter().cycle().take(1_000);
         let mut drawn = Vec::from_iter(triples.map(|triple| walked(triple, &mut rng)));
-        drawn.push(small(Features(3)));
+        drawn.push(small_scope(Features(3)));
         let fields = Vec::from_iter(drawn.iter().map(Scope::fields));
         let is_constant = |key: &&String| fields.iter().all(|other| other[*key] == fields[0][*key]);
         // These are a reduction of the search, a switch that leaves the fault model, and a check that every

@@ -116,10 +116,10 @@ impl Features {
 
     /// The names of the features.
     pub fn names(self) -> Vec<&'static str> {
-        self.each().map(|feature| feature.name).collect()
+        self.iter().map(|feature| feature.name).collect()
     }
 
-    pub(super) fn each(self) -> impl Iterator<Item = &'static Feature> {
+    pub(super) fn iter(self) -> impl Iterator<Item = &'static Feature> {
         let all = FEATURES.iter().enumerate();
         all.filter_map(move |(place, feature)| (self.0 >> place & 1 == 1).then_some(feature))
     }
@@ -135,7 +135,7 @@ impl Features {
     }
 
     /// These features, plus those that occur in `step`.
-    pub(super) fn after(self, step: &Step<'_>) -> Features {
+    pub(super) fn with_features_of_step(self, step: &Step<'_>) -> Features {
         let has = |place: &usize| self.0 >> place & 1 == 1 || (FEATURES[*place].occurs)(step);
         Features::of((0..FEATURES.len()).filter(has))
     }

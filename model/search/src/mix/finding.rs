@@ -2,7 +2,7 @@
 
 use crate::own::{Condition, Own};
 use crate::recoverability;
-use crate::shrink::{fewer_steps, follow};
+use crate::shrink::{fewer_steps, replay_while};
 use katakv_model_actors::properties;
 use katakv_model_actors::{Action, Cluster, Scope, scopes};
 use katakv_model_process::interrupt;
@@ -24,13 +24,13 @@ impl Finding {
     pub(super) fn shrink(&mut self) {
         if let Some(property) = properties::ALL.iter().find(|known| known.name == self.property) {
             self.shrink_while(|cluster, steps| {
-                let (taken, state) = follow(cluster, steps, |state, _| property.holds(cluster, state));
+                let (taken, state) = replay_while(cluster, steps, |state, _| property.holds(cluster, state));
                 (!property.holds(cluster, &state)).then_some(taken)
             });
         } else if self.property == recoverability::NAME {
             let until_stuck = |cluster: &Cluster, steps: &[Action]| {
                 (!interrupt::requested()).then_some(())?;
-                let (taken, state) = follow(cluster, steps, |_, _| true);
+                let (taken, state) = replay_while(cluster, steps, |_, _| true);
                 Some((taken, recoverability::steps_until_stuck(cluster, &state)?))
             };
             self.shrink_while(|cluster, steps| Some(until_stuck(cluster, steps)?.0));
@@ -48,7 +48,7 @@ impl Finding {
         };
         self.shrink_while(|cluster, steps| {
             let mut is_violated = false;
-            let (taken, _) = follow(cluster, steps, |state, arrival| {
+            let (taken, _) = replay_while(cluster, steps, |state, arrival| {
                 is_violated = own.violated_in(cluster, state, arrival) == Ok(Some(0));
                 !is_violated
             });
@@ -73,7 +73,7 @@ impl Finding {
             self.trace.steps = fewer_steps(before.steps.clone(), |steps| violates(&cluster, &steps));
             let mut scope = cluster.scope;
             for (key, base) in Scope::BASE.fields() {
-                let bounds = smaller(&scope.fields()[&key], &base).into_iter();
+                let bounds = smaller_values(&scope.fields()[&key], &base).into_iter();
                 let mut scopes = bounds.filter_map(|value| scopes::with_value(scope, &key, &value).ok());
                 let shrunk = scopes.find_map(|scope| {
                     let mut trace = Trace::new(scope.name, before.mutant.as_deref(), Vec::new());
@@ -92,7 +92,7 @@ impl Finding {
 }
 
 /// Candidates to replace `value` that are nearer to `base`, the nearest first.
-fn smaller(value: &Value, base: &Value) -> Vec<Value> {
+fn smaller_values(value: &Value, base: &Value) -> Vec<Value> {
     let mut values = vec![base.clone()];
     match (value, value.as_u64()) {
         _ if value == base => return Vec::new(),
@@ -100,7 +100,7 @@ fn smaller(value: &Value, base: &Value) -> Vec<Value> {
         (Value::Array(items), _) => {
             for (place, item) in items.iter().enumerate() {
                 let with = |item: &[Value]| [&items[..place], item, &items[place + 1..]].concat().into();
-                let inner = base.get(place).map(|base| smaller(item, base));
+                let inner = base.get(place).map(|base| smaller_values(item, base));
                 values.push(with(&[]));
                 values.extend(inner.into_iter().flatten().map(|item| with(&[item])));
             }

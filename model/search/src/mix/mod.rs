@@ -44,12 +44,12 @@ use std::time::{Duration, Instant};
 
 /// The base number of steps in one scope. Many scopes find shallow bugs sooner, but deep bugs need many steps
 /// in one scope. So every second scope gets twice as many, every fourth four times as many, and so on, up to
-/// `DOUBLINGS` doublings.
-const STEPS: usize = 300;
-const DOUBLINGS: u32 = 7;
+/// `STEP_DOUBLINGS` doublings.
+const BASE_STEPS_PER_SCOPE: usize = 300;
+const STEP_DOUBLINGS: u32 = 7;
 
 /// How many scopes are walked before their results are collected, and how many paths are kept as samples.
-const BATCH: usize = 64;
+const SCOPES_PER_BATCH: usize = 64;
 
 /// The property of a finding at which one of [`Plan::own`] is false, or cannot be evaluated.
 pub const OWN: &str = "your own property";
@@ -139,7 +139,7 @@ impl Mixed {
         self.steps += other.steps;
         self.unrefined += other.unrefined;
         self.samples.extend(other.samples);
-        self.samples.truncate(BATCH);
+        self.samples.truncate(SCOPES_PER_BATCH);
         self.together.extend(other.together);
         self.witnessed |= other.witnessed;
         self.findings.extend(other.findings);
@@ -166,12 +166,12 @@ impl Plan {
         };
         let exhausted = side_by_side(&pairs, self.threads, |place, pair| {
             progress(format!("pair {} of {}", place + 1, pairs.len()));
-            Some(self.exhaust(*pair, left(time, started)))
+            Some(self.exhaust(*pair, time_left(time, started)))
         });
         exhausted.into_iter().for_each(|pair| mixed.add(pair));
-        let has_time = || !left(self.time, started).is_zero();
+        let has_time = || !time_left(self.time, started).is_zero();
         while mixed.scopes < self.scopes && mixed.findings.is_empty() && has_time() {
-            let numbers = Vec::from_iter((mixed.scopes..self.scopes).take(BATCH));
+            let numbers = Vec::from_iter((mixed.scopes..self.scopes).take(SCOPES_PER_BATCH));
             let walked = side_by_side(&numbers, self.threads, |_, number| {
                 let seconds = started.elapsed().as_secs();
                 progress(format!("walks through scope {}, after {seconds} s", number + 1));
@@ -204,7 +204,7 @@ impl Plan {
     }
 
     fn exhaust(&self, features: Features, time: Duration) -> Mixed {
-        let mut scope = draw::small(features);
+        let mut scope = draw::small_scope(features);
         let mut mixed = Mixed::default();
         let mut pair = Pair {
             features,
@@ -240,7 +240,7 @@ impl Plan {
         triples.sort_by_cached_key(|triple| Rng::new([self.seed, number / count, triple.0.into()]).word());
         let mut rng = Rng::new([self.seed, number]);
         let scope = draw::walked(triples[(number % count) as usize], &mut rng);
-        let steps = STEPS << number.trailing_ones().min(DOUBLINGS);
+        let steps = BASE_STEPS_PER_SCOPE << number.trailing_ones().min(STEP_DOUBLINGS);
         let cluster = self.cluster(scope).with_all_witnesses();
         let walked = walks::walk(&cluster, &mut rng, &|taken| taken < steps && has_time());
         Mixed {
@@ -275,7 +275,7 @@ impl Plan {
 }
 
 /// How much of `time` is left. Zero after Ctrl-C.
-fn left(time: Duration, started: Instant) -> Duration {
+fn time_left(time: Duration, started: Instant) -> Duration {
     match interrupt::requested() {
         true => Duration::ZERO,
         false => time.saturating_sub(started.elapsed()),
@@ -291,7 +291,7 @@ fn occur_together(cluster: &Cluster, features: Features) -> bool {
         let Some((from, step)) = &met.step else {
             return ControlFlow::Continue(());
         };
-        let here = Features(on_the_way[*from].after(step).0 & features.0);
+        let here = Features(on_the_way[*from].with_features_of_step(step).0 & features.0);
         if here.includes(on_the_way[met.place]) {
             on_the_way[met.place] = here;
         }

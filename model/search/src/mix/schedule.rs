@@ -7,7 +7,7 @@
 
 use super::bias::{Bias, HELD};
 use super::rng::Rng;
-use crate::outline::{kind, kind_of_message};
+use crate::outline::{action_kind_hash, kind_of_message};
 use katakv_core::{Message, NodeId, Timer};
 use katakv_model_actors::{Action, Cluster, MemNode, Msg, Replica, State, Transition};
 
@@ -51,7 +51,7 @@ impl Schedule {
         let late = in_flight.nth(rng.below(in_flight.len() * 3 / 2 + 1));
         let outlived = outlived
             .filter(|_| rng.below(4) > 0)
-            .map(|late| (kind(late), late.node()));
+            .map(|late| (action_kind_hash(late), late.node()));
         Schedule {
             walk_kind: WalkKind::Ordinary,
             side: rng.one_of(&sides),
@@ -94,7 +94,7 @@ impl Schedule {
     }
 
     fn weight(&self, state: &State, action: &Action) -> f64 {
-        let kind = kind(action);
+        let kind = action_kind_hash(action);
         let node = action.node();
         let id = |node: NodeId| u64::from(node.0);
         let unless_held = |things: &[[u64; 2]]| self.bias.unless_held(things);
@@ -105,7 +105,7 @@ impl Schedule {
             state
                 .network()
                 .envelopes()
-                .any(|late| late.to == node && decisive(&late.msg, state.replica(node)) != 0)
+                .any(|late| late.to == node && decisive_message_bit(&late.msg, state.replica(node)) != 0)
         };
         let is_opening = self.bias.steps <= self.opening_steps;
         let is_quiet = self.walk_kind == WalkKind::Quiet;
@@ -156,7 +156,7 @@ impl Schedule {
 
 /// A bit for the kind of `msg`, if the message is *decisive*: it can decide something at `receiver`, however
 /// late it arrives. Returns 0 for other messages.
-pub(super) fn decisive(msg: &Msg, receiver: &Replica) -> u8 {
+pub(super) fn decisive_message_bit(msg: &Msg, receiver: &Replica) -> u8 {
     match msg {
         Msg::Peer(Message::Vote { epoch } | Message::VoteFor { epoch, .. }) => {
             (*epoch >= receiver.node().epoch()).into()

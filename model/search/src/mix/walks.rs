@@ -4,7 +4,7 @@
 use super::archive::{Archive, PathEnd};
 use super::features::Features;
 use super::rng::Rng;
-use super::schedule::{Schedule, decisive};
+use super::schedule::{Schedule, decisive_message_bit};
 use crate::recoverability;
 use katakv_core::{EntryId, Log};
 use katakv_model_actors::cluster::step::Step;
@@ -18,16 +18,16 @@ use std::mem::discriminant;
 /// The most steps of a path.
 const DEPTH_MAX: usize = 1_000;
 /// The archive's weight for a path that ends while a message from before its receiver's rebuild is in flight.
-const OUTLIVED_WEIGHT: usize = 16;
+const ACROSS_REBUILD_WEIGHT: usize = 16;
 /// One in this many walks starts from the path with the most features.
-const RICHEST_EVERY: usize = 6;
+const MOST_FEATURES_EVERY: usize = 6;
 /// One in this many walks ends with a check that the replicas can recover. That check takes longer than the
 /// walk.
-const RECOVERY_EVERY: usize = 16;
+const RECOVERY_CHECK_EVERY: usize = 16;
 
 /// What the walks through one scope have seen.
 #[derive(Default)]
-pub(super) struct Walked {
+pub(super) struct WalkResults {
     pub(super) steps: usize,
     /// For each path, the features that have occurred on it.
     pub(super) together: BTreeSet<Features>,
@@ -39,7 +39,7 @@ pub(super) struct Walked {
 
 /// The end of a path.
 #[derive(Clone)]
-struct End {
+struct WalkEnd {
     state: State,
     /// The index of the path's last step, in the list of all steps that were taken.
     step: Option<usize>,
@@ -49,7 +49,7 @@ struct End {
     outlived: Option<Action>,
 }
 
-impl PathEnd for End {
+impl PathEnd for WalkEnd {
     /// How much of the scarce budgets the path has spent, and then its length.
     fn cost(&self) -> (usize, usize) {
         let history = &self.state.history;
@@ -64,33 +64,33 @@ impl PathEnd for End {
     }
 
     fn weight(&self) -> usize {
-        self.outlived.as_ref().map_or(1, |_| OUTLIVED_WEIGHT)
+        self.outlived.as_ref().map_or(1, |_| ACROSS_REBUILD_WEIGHT)
     }
 }
 
 /// Takes random walks until a property is violated, the replicas are stuck, or `goes_on` returns false.
 /// `goes_on` gets the number of steps so far.
-pub(super) fn walk(cluster: &Cluster, rng: &mut Rng, goes_on: &dyn Fn(usize) -> bool) -> Walked {
-    let start = End {
+pub(super) fn walk(cluster: &Cluster, rng: &mut Rng, goes_on: &dyn Fn(usize) -> bool) -> WalkResults {
+    let start = WalkEnd {
         state: cluster.outset(),
         step: None,
         depth: 0,
         features: Features::default(),
         outlived: None,
     };
-    let mut walked = Walked {
+    let mut walked = WalkResults {
         fails: properties::observe(cluster, &start.state) != 0,
-        ..Walked::default()
+        ..WalkResults::default()
     };
     // Every step that was taken, with the index of the step before it.
     let mut taken: Vec<(Option<usize>, Action)> = Vec::new();
-    let mut archive = Archive::<End>::default();
+    let mut archive = Archive::<WalkEnd>::default();
     let mut best = start.clone();
     let mut walks = 0;
     // A walk without any step counts as one step, so that the loop ends.
     while !walked.fails && goes_on(taken.len().max(walks)) {
         walks += 1;
-        let from = match walks % RICHEST_EVERY {
+        let from = match walks % MOST_FEATURES_EVERY {
             0 => archive.cheapest(best.features.0.into()),
             _ => archive.draw(rng),
         };
@@ -107,15 +107,15 @@ pub(super) fn walk(cluster: &Cluster, rng: &mut Rng, goes_on: &dyn Fn(usize) -> 
                 transition: &transition,
             };
             witnesses::observe_step(cluster, &step);
-            let features = end.features.after(&step);
+            let features = end.features.with_features_of_step(&step);
             let node = action.node();
             let outlived = end
                 .outlived
                 .take()
                 .filter(|late| *late != action)
-                .or_else(|| outlived(&step));
+                .or_else(|| delivery_across_rebuild(&step));
             taken.push((end.step, action));
-            end = End {
+            end = WalkEnd {
                 state: transition.state,
                 step: Some(taken.len() - 1),
                 depth: end.depth + 1,
@@ -128,7 +128,7 @@ pub(super) fn walk(cluster: &Cluster, rng: &mut Rng, goes_on: &dyn Fn(usize) -> 
             match end.state.find(node) {
                 Some(replica) => archive.add(
                     digest(&(
-                        situation(&end.state, replica),
+                        situation_digest(&end.state, replica),
                         end.outlived.as_ref().map(|late| late.node() == node),
                     )),
                     &end,
@@ -137,7 +137,7 @@ pub(super) fn walk(cluster: &Cluster, rng: &mut Rng, goes_on: &dyn Fn(usize) -> 
             }
         }
         if !walked.fails
-            && walks % RECOVERY_EVERY == 1
+            && walks % RECOVERY_CHECK_EVERY == 1
             && let Some(steps) = recoverability::steps_until_stuck(cluster, &end.state)
         {
             walked.fails = true;
@@ -146,7 +146,7 @@ pub(super) fn walk(cluster: &Cluster, rng: &mut Rng, goes_on: &dyn Fn(usize) -> 
             }
         }
         walked.together.insert(end.features);
-        let rank = |end: &End| (end.features.0.count_ones(), end.depth);
+        let rank = |end: &WalkEnd| (end.features.0.count_ones(), end.depth);
         if walked.fails || rank(&end) > rank(&best) {
             best = end;
         }
@@ -160,7 +160,7 @@ pub(super) fn walk(cluster: &Cluster, rng: &mut Rng, goes_on: &dyn Fn(usize) -> 
 
 /// A digest of the replica's role and of how it compares with the others. It ignores names, and the values of
 /// epochs and indexes.
-fn situation(state: &State, replica: &Replica) -> u64 {
+fn situation_digest(state: &State, replica: &Replica) -> u64 {
     let node = replica.node();
     let last = replica.node().log().last();
     let others = || state.all().map(|other| other.node());
@@ -192,7 +192,9 @@ fn situation(state: &State, replica: &Replica) -> u64 {
         .network()
         .envelopes()
         .filter(|envelope| envelope.to == node.id());
-    let coming = coming.fold(0, |kinds, envelope| kinds | decisive(&envelope.msg, replica));
+    let coming = coming.fold(0, |kinds, envelope| {
+        kinds | decisive_message_bit(&envelope.msg, replica)
+    });
     digest(&(own, among_others, coming))
 }
 
@@ -212,13 +214,14 @@ fn shape(state: &State) -> u64 {
 }
 
 /// If a replica begins a rebuild in `step`: the delivery of a decisive message that is in flight to it.
-fn outlived(step: &Step<'_>) -> Option<Action> {
+fn delivery_across_rebuild(step: &Step<'_>) -> Option<Action> {
     let is_voter = |replica: &Replica| replica.node().membership().is_voter();
     let (before, _) = step
         .replica()
         .filter(|(before, after)| is_voter(before) && !is_voter(after))?;
     let mut in_flight = step.transition.state.network().envelopes();
-    let late = in_flight.find(|late| late.to == before.node().id() && decisive(&late.msg, before) != 0)?;
+    let late = in_flight
+        .find(|late| late.to == before.node().id() && decisive_message_bit(&late.msg, before) != 0)?;
     let from = late.from;
     let to = late.to;
     let msg = late.msg.clone();

@@ -39,7 +39,7 @@ impl<'a> Moment<'a> {
             before: before.unwrap_or(state),
             away: None,
             is_end_of_faults: false,
-            time: Some(crate::watchdog::shortened(EVALUATION_TIMEOUT)),
+            time: Some(crate::watchdog::cap_at_time_limit(EVALUATION_TIMEOUT)),
         }
     }
 

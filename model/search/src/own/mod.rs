@@ -132,7 +132,7 @@ impl Own {
     pub fn watch(&self, mut cluster: Cluster, time: Option<Duration>) -> Result<Cluster, String> {
         cluster.scope = self.fit(cluster.scope);
         if !self.from.is_empty() {
-            onward::begin_with(&mut cluster, &self.from).map_err(|step| {
+            onward::set_prefix(&mut cluster, &self.from).map_err(|step| {
                 format!(
                     "step {step} of the trace is not possible in the scope {}",
                     cluster.scope.name
@@ -140,7 +140,7 @@ impl Own {
             })?;
         }
         if self.always.len() + self.only.len() > 0 {
-            cluster.watchers.push(Box::new(Watching {
+            cluster.watchers.push(Box::new(ConditionWatcher {
                 own: self.clone(),
                 started: Instant::now(),
                 time,
@@ -188,12 +188,12 @@ impl Own {
             own.only.clear();
         }
         let violated = own.violated_in(cluster, end, earlier.last().zip(path.steps.last()));
-        violated.map_err(|why| with_path(&why, path))
+        violated.map_err(|why| error_with_path(&why, path))
     }
 }
 
 /// The error `why`, followed by the path to the state in which it occurs.
-pub(crate) fn with_path(why: &str, path: &Trace) -> String {
+pub(crate) fn error_with_path(why: &str, path: &Trace) -> String {
     let place = if path.steps.is_empty() {
         "in the first state"
     } else {
@@ -214,13 +214,13 @@ fn first_false(conditions: &[Arc<dyn Condition>], moment: &Moment<'_>) -> Result
     Ok(None)
 }
 
-struct Watching {
+struct ConditionWatcher {
     own: Own,
     started: Instant,
     time: Option<Duration>,
 }
 
-impl Watcher for Watching {
+impl Watcher for ConditionWatcher {
     /// The constraints do not apply to the steps of a prefix.
     fn begins(&self, cluster: &Cluster, state: &mut State, arrival: Arrival<'_>) {
         let only = if arrival.is_some() {
@@ -236,7 +236,7 @@ impl Watcher for Watching {
     }
 }
 
-impl Watching {
+impl ConditionWatcher {
     fn check(
         &self,
         only: &[Arc<dyn Condition>],
@@ -302,7 +302,7 @@ mod tests {
             Action::Sync { node },
         ];
         let path = [1, 0, 1, 0].map(|step| steps[step].clone());
-        assert_eq!(shrink::towards(&cluster, &path, State::is_flagged), steps);
+        assert_eq!(shrink::path_to_goal(&cluster, &path, State::is_flagged), steps);
     }
 
     #[test]

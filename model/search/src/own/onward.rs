@@ -10,7 +10,7 @@ use katakv_model_process::text::joined;
 use katakv_model_trace::{Claimed, Trace};
 
 /// The budget of timeouts in the trace of a liveness counterexample. No scope may have more.
-const UNBOUNDED: u8 = 100;
+const UNBOUNDED_BUDGET: u8 = 100;
 
 /// The scope of a trace, with the budgets that its search was given.
 ///
@@ -55,7 +55,7 @@ pub fn scope_after(trace: &Trace, scope: Scope, rules: &'static DynRules) -> Res
     for ((key, bound, at_first), (.., at_end)) in bounds(&scope, first).into_iter().zip(bounds(&scope, end)) {
         // A client actor's requests are bounded by its script, which `longer_script` extends below.
         let is_scripted = key.starts_with("client.") || key == "writes" && scope.has_writing_client();
-        if at_end > at_first && !is_scripted && bound != UNBOUNDED {
+        if at_end > at_first && !is_scripted && bound != UNBOUNDED_BUDGET {
             // Raise the bound by what the trace has spent. A scope that starts with, say, an elected leader may
             // have spent more than its bound in its first state: then start from that amount.
             let wanted = u16::from(bound.max(at_first)) + u16::from(at_end - at_first);
@@ -80,7 +80,7 @@ pub fn scope_after(trace: &Trace, scope: Scope, rules: &'static DynRules) -> Res
     // Allow one more epoch if the trace needs it. An election timeout is enabled only while an epoch is left
     // in the budget, but a failed pre-vote spends none, so the count above misses it.
     let one_more = scopes::with(larger, &format!("epochs={}", larger.epochs + 1));
-    let replay_in = |scope: Scope| begin_with(&mut Cluster::new(scope, rules), &trace.steps).map(|()| scope);
+    let replay_in = |scope: Scope| set_prefix(&mut Cluster::new(scope, rules), &trace.steps).map(|()| scope);
     // A client that writes sends all its linearizable reads first, so more of them may displace a session read.
     let same_reads = scopes::with(larger, &format!("reads={}", scope.reads));
     let mut others = [one_more, same_reads].into_iter().flatten();
@@ -125,10 +125,10 @@ fn longer_script(scope: &Scope, end: &State) -> Option<String> {
 ///
 /// # Errors
 /// The number of a step that is not possible.
-pub(super) fn begin_with(cluster: &mut Cluster, steps: &[Action]) -> Result<(), usize> {
-    cluster.prefix = taken(cluster, steps).or_else(|step| {
+pub(super) fn set_prefix(cluster: &mut Cluster, steps: &[Action]) -> Result<(), usize> {
+    cluster.prefix = steps_to_follow(cluster, steps).or_else(|step| {
         cluster.release.repeats_writes = true;
-        taken(cluster, steps).map_err(|_| step)
+        steps_to_follow(cluster, steps).map_err(|_| step)
     })?;
     Ok(())
 }
@@ -138,12 +138,12 @@ pub(super) fn begin_with(cluster: &mut Cluster, steps: &[Action]) -> Result<(), 
 ///
 /// # Errors
 /// The number of a step that is not possible.
-pub(crate) fn taken(cluster: &Cluster, steps: &[Action]) -> Result<Vec<Action>, usize> {
+pub(crate) fn steps_to_follow(cluster: &Cluster, steps: &[Action]) -> Result<Vec<Action>, usize> {
     let mut state = cluster.initial();
     let mut taken = Vec::new();
     for (number, wanted) in (1_usize..).zip(steps) {
         loop {
-            let (action, next) = towards(cluster, &state, wanted).ok_or(number)?;
+            let (action, next) = step_towards(cluster, &state, wanted).ok_or(number)?;
             let is_wanted = action == *wanted;
             state = next;
             taken.push(action);
@@ -157,7 +157,7 @@ pub(crate) fn taken(cluster: &Cluster, steps: &[Action]) -> Result<Vec<Action>, 
 
 /// Takes the step `wanted`. If that is not enabled, delivers the message ahead of it on its connection,
 /// provided that this changes no replica and only removes a message.
-fn towards(cluster: &Cluster, state: &State, wanted: &Action) -> Option<(Action, State)> {
+fn step_towards(cluster: &Cluster, state: &State, wanted: &Action) -> Option<(Action, State)> {
     let mut enabled = Vec::new();
     cluster.enabled(state, &mut enabled);
     if enabled.contains(wanted) {

@@ -80,7 +80,7 @@ impl Client {
         self.exchanges.iter().map(Exchange::to_string).collect()
     }
 
-    pub(super) fn suffer(&mut self, harm: Harm) {
+    pub(super) fn record_harm(&mut self, harm: Harm) {
         self.harm.get_or_insert(harm);
     }
 
@@ -114,7 +114,7 @@ impl Client {
             }
         }
         if let Action::Crash { .. } = step {
-            self.unsynced.extend(forgotten_by(state, node));
+            self.unsynced.extend(forgotten_entries(state, node));
         }
         self.has_unrecorded_write |= matches!(step, Action::NoOp { .. })
             && transition
@@ -175,17 +175,21 @@ impl Client {
         let actor = state.client().filter(|it| it.seen > self.token.newest);
         self.token = actor.map_or(self.token, |it| it.token());
         if let Some(why) = stale_read(cluster, state).filter(|_| !self.has_unrecorded_write) {
-            self.suffer(Harm::WrongAnswer(format!("A read is stale: {why}.")));
+            self.record_harm(Harm::WrongAnswer(format!("A read is stale: {why}.")));
         }
     }
 
     /// The request of the session's next read.
-    pub(super) fn read(&self, cluster: &Cluster) -> RequestBody {
+    pub(super) fn next_read_request(&self, cluster: &Cluster) -> RequestBody {
         Read::session().request(&self.token, cluster.key().clone())
     }
 
     fn is_own_read(&self, cluster: &Cluster, request: &RequestBody) -> bool {
-        [self.read(cluster), cluster.rules.fall_back(self.read(cluster))].contains(request)
+        [
+            self.next_read_request(cluster),
+            cluster.rules.fall_back(self.next_read_request(cluster)),
+        ]
+        .contains(request)
     }
 
     /// The purpose of a request that no client actor sends.
@@ -230,14 +234,14 @@ impl Client {
                 // `wrong_value` relies on every acknowledgement that was sent.
                 let has_all_acks = self.acks(state).count() == state.history.acks.len();
                 if has_all_acks && let Some(why) = properties::wrong_value(cluster, state, node, seen) {
-                    self.suffer(Harm::WrongAnswer(why));
+                    self.record_harm(Harm::WrongAnswer(why));
                 }
                 let replica = state.replica(node).node();
                 let is_lost = |at: &EntryId| {
                     cluster.rules.fate(replica.log(), replica.applied(), *at) == Fate::Truncated
                 };
                 if let Some(at) = self.unchecked.filter(is_lost) {
-                    self.suffer(Harm::WrongAnswer(format!(
+                    self.record_harm(Harm::WrongAnswer(format!(
                         "An acknowledged write is gone, and the client is not told: {at} was rolled back, but \
                          the get at {node} succeeds."
                     )));
@@ -292,29 +296,29 @@ impl Client {
                 let is_dropped = |lower: &mut EntryId| !cluster.rules.leaves_in_doubt(*lower, newest);
                 self.unchecked = self.token.in_doubt.take_if(is_dropped).or(self.unchecked);
                 if request.write_level() != Some(AckLevel::Leader) {
-                    self.learn(state, node, *at, Fate::Committed);
+                    self.record_fate(state, node, *at, Fate::Committed);
                 }
             }
             (RequestBody::Read { seen, .. }, Reply::Value { at, .. }) => {
-                self.learn(state, node, *seen, Fate::Committed);
-                self.learn(state, node, *at, Fate::Committed);
+                self.record_fate(state, node, *seen, Fate::Committed);
+                self.record_fate(state, node, *at, Fate::Committed);
             }
             (_, Reply::Lost(range)) => {
                 let mut lost = Vec::from_iter(self.fates.keys().copied().filter(|at| range.contains(*at)));
                 lost.push(EntryId::new(range.epoch, range.last));
                 for at in lost {
-                    self.learn(state, node, at, Fate::Truncated);
+                    self.record_fate(state, node, at, Fate::Truncated);
                 }
                 let is_gone = |at: &&EntryId| range.contains(**at) && self.acknowledged.contains(at);
                 if let Some(at) = self.unsynced.iter().find(is_gone) {
-                    self.suffer(Harm::WrongAnswer(format!(
+                    self.record_harm(Harm::WrongAnswer(format!(
                         "An acknowledged write is gone: {at} was said to be on the leader's disk, but has not \
                          survived the leader's crash."
                     )));
                 }
             }
             (_, Reply::Fate { at, fate, lost }) if *fate != Fate::Unknown => {
-                self.learn(state, node, *at, *fate);
+                self.record_fate(state, node, *at, *fate);
                 let has_promised = self
                     .acks(state)
                     .any(|ack| (ack.at, ack.node) == (*at, node) && !ack.is_disk_lost);
@@ -323,7 +327,7 @@ impl Client {
                     && *fate == Fate::Truncated
                     && lost.is_none()
                 {
-                    self.suffer(Harm::WrongAnswer(format!(
+                    self.record_harm(Harm::WrongAnswer(format!(
                         "An acknowledged write is gone for good: {node} has rolled back {at}, and cannot \
                          return it from its quarantine."
                     )));
@@ -335,12 +339,12 @@ impl Client {
 
     /// Records that `node` reports the entry `at` as committed or as truncated. Both outcomes are final, so a
     /// report that contradicts an earlier one counts as harm.
-    fn learn(&mut self, state: &State, node: NodeId, at: EntryId, fate: Fate) {
+    fn record_fate(&mut self, state: &State, node: NodeId, at: EntryId, fate: Fate) {
         if self.fates.insert(at, fate).is_none_or(|earlier| earlier == fate) {
             return;
         }
         let ack = self.acks(state).find(|ack| ack.at == at);
-        self.suffer(match (fate, ack) {
+        self.record_harm(match (fate, ack) {
             (Fate::Committed, _) => Harm::Retraction(format!(
                 "A lost write comes back: the client was told that {at} is lost, and now {node} has \
                  committed it."
@@ -405,7 +409,7 @@ pub(super) fn delivered_replies<'a>(
 
 /// The entries that node `id` has acknowledged in its current epoch but no longer has, unless it has lost its
 /// disk.
-fn forgotten_by(state: &State, id: NodeId) -> impl Iterator<Item = EntryId> {
+fn forgotten_entries(state: &State, id: NodeId) -> impl Iterator<Item = EntryId> {
     let node = state.replica(id).node();
     let own = state
         .history

@@ -18,9 +18,10 @@ use std::sync::Arc;
 const FRAMES_MAX: usize = 100;
 
 /// How many answers to the client's requests the summary of a game (`Game::ending`) shows at most.
-const ENDING_MAX: usize = 6;
+const ENDING_ANSWERS_MAX: usize = 6;
 
-const CHECK: &str = "This only checks that the entry has survived: the client discards the value.";
+const SURVIVAL_CHECK_NOTE: &str =
+    "This only checks that the entry has survived: the client discards the value.";
 
 /// Builds the cluster for a game that continues `path`: the path's rules and features, with the sandbox's
 /// budgets.
@@ -119,7 +120,7 @@ pub struct Game {
 impl Game {
     /// A game that begins at the end of `path`. `cluster` must come from [`cluster_for`].
     pub fn new(cluster: Arc<Cluster>, path: &Trace, deadline: &mut Deadline) -> Result<Game, String> {
-        let steps = onward::taken(&cluster, &path.steps)
+        let steps = onward::steps_to_follow(&cluster, &path.steps)
             .map_err(|step| format!("step {step} of this path is not possible in the sandbox"))?;
         let mut states = Vec::new();
         let current = GameState::after_path(&cluster, &steps, |state| states.push(state.clone()));
@@ -227,9 +228,9 @@ impl Game {
             &self.trace.steps[number - 1],
         );
         if self.current.client.checks.contains(&number) {
-            description.event += &format!(". {CHECK}");
+            description.event += &format!(". {SURVIVAL_CHECK_NOTE}");
         }
-        if self.killed_in(number).is_some() {
+        if self.killed_node(number).is_some() {
             description.without_restart()
         } else {
             description
@@ -237,7 +238,7 @@ impl Game {
     }
 
     /// The node that a command has killed in the step with this number.
-    fn killed_in(&self, number: usize) -> Option<NodeId> {
+    fn killed_node(&self, number: usize) -> Option<NodeId> {
         match self.trace.steps[..number].last()? {
             Action::Crash { node, .. } if !self.path_steps().contains(&number) => Some(*node),
             _ => None,
@@ -254,8 +255,8 @@ impl Game {
                 .client
                 .checks
                 .contains(&number)
-                .then(|| CHECK.to_owned());
-            Vec::from_iter(self.killed_in(number).map(note).or(check))
+                .then(|| SURVIVAL_CHECK_NOTE.to_owned());
+            Vec::from_iter(self.killed_node(number).map(note).or(check))
         }))
     }
 
@@ -296,8 +297,8 @@ impl Game {
         let served = Vec::from_iter(served.map(Exchange::to_string));
         own.retain(|answer| !others.contains(answer) || served.contains(answer));
         own.push(last.unwrap_or_else(|| "The client has sent no request.".to_owned()));
-        if own.len() > ENDING_MAX {
-            own.drain(..own.len() - ENDING_MAX);
+        if own.len() > ENDING_ANSWERS_MAX {
+            own.drain(..own.len() - ENDING_ANSWERS_MAX);
             own.insert(0, "(Earlier answers are left out.)".to_owned());
         }
         own

@@ -69,22 +69,22 @@ impl GameState {
         !self.is_down(id) && !self.isolated.contains(&id)
     }
 
-    pub(super) fn running(&self) -> impl Iterator<Item = &MemNode> {
+    pub(super) fn running_nodes(&self) -> impl Iterator<Item = &MemNode> {
         let nodes = self.state.all().map(|replica| replica.node());
         nodes.filter(|node| !self.is_down(node.id()))
     }
 
     /// The serving leader of the latest epoch.
     pub fn leader(&self) -> Option<&MemNode> {
-        self.running()
+        self.running_nodes()
             .filter(|node| node.serving())
             .max_by_key(|node| node.epoch())
     }
 
     /// The syncs and deliveries that no fault delays.
-    pub(super) fn due(&self) -> Vec<Action> {
+    pub(super) fn due_actions(&self) -> Vec<Action> {
         let mut due = Vec::new();
-        for node in self.running().map(MemNode::id) {
+        for node in self.running_nodes().map(MemNode::id) {
             if !self.stalled.contains(&node) && !self.state.replica(node).disk().unsynced().is_empty() {
                 due.push(Action::Sync { node });
             }
@@ -110,10 +110,10 @@ impl GameState {
         cluster.enabled(&self.state, &mut enabled);
         enabled
             .into_iter()
-            .find(|step| step.node() == node && self.verb_of(step) == Some(verb))
+            .find(|step| step.node() == node && self.verb_for_step(step) == Some(verb))
     }
 
-    fn verb_of(&self, step: &Action) -> Option<Verb> {
+    fn verb_for_step(&self, step: &Action) -> Option<Verb> {
         let writes = self.state.history.levels.len();
         Some(match *step {
             Action::Idempotent { write, .. } if usize::from(write) < writes => Verb::Retry,
@@ -148,7 +148,7 @@ impl GameState {
         let mut enabled = Vec::new();
         cluster.enabled(&self.state, &mut enabled);
         enabled.retain(|step| step.node() == node);
-        let mut verbs = Vec::from_iter(enabled.iter().filter_map(|step| self.verb_of(step)));
+        let mut verbs = Vec::from_iter(enabled.iter().filter_map(|step| self.verb_for_step(step)));
         verbs.retain(|verb| !matches!(verb, Verb::Put(_) | Verb::Kill | Verb::Timeout | Verb::Request));
         verbs.dedup();
         verbs
@@ -165,7 +165,7 @@ impl GameState {
     /// Whether the election timer of a running node would fire, given time.
     pub(super) fn times_out(&self, node: &MemNode) -> bool {
         let is_peer = |peer: &&MemNode| peer.id() != node.id() && self.connects(peer.id(), node.id());
-        let peers = Vec::from_iter(self.running().filter(is_peer));
+        let peers = Vec::from_iter(self.running_nodes().filter(is_peer));
         let hears_leader = peers
             .iter()
             .any(|peer| leads(peer) && node.leader() == Some(peer.id()));
@@ -183,7 +183,7 @@ impl GameState {
     pub(super) fn is_done(&self, leader: &MemNode) -> bool {
         let reaches = |id| self.connects(leader.id(), id);
         let mut reached = self
-            .running()
+            .running_nodes()
             .filter(|it| reaches(it.id()) && leader.members().contains(it.id()));
         leader.members().quorum(reaches)
             && reached.all(|node| {
@@ -192,14 +192,14 @@ impl GameState {
     }
 
     /// Whether there is one leader, which has nothing left to do.
-    pub(super) fn is_calm(&self) -> bool {
-        let leaders = Vec::from_iter(self.running().filter(|node| leads(node)));
+    pub(super) fn is_settled(&self) -> bool {
+        let leaders = Vec::from_iter(self.running_nodes().filter(|node| leads(node)));
         matches!(leaders[..], [leader] if self.is_done(leader))
     }
 
     /// Whether the cluster must be available: it has had time to recover, and at most one node has a fault. A
     /// lost disk counts as a fault, because its node may still be a learner.
-    pub(super) fn owes_answers(&self) -> bool {
+    pub(super) fn must_be_available(&self) -> bool {
         let faults = self.killed.union(&self.isolated).count() + usize::from(self.state.history.losses);
         // A real node may restart after a failed assertion, but the game keeps it down.
         let panics = self.state.all().filter(|it| it.has_panicked()).count();

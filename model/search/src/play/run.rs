@@ -25,7 +25,7 @@ const IMPOSSIBLE: &str = "The scope does not allow this here, or its budget is s
 pub(super) type Observer<'a> = &'a mut dyn FnMut(Option<&Action>, &GameState, u16);
 
 /// How a command has ended.
-pub(super) struct Ended {
+pub(super) struct CommandEnd {
     /// The reason, if the command could not be carried out.
     pub(super) refusal: Option<&'static str>,
     /// If the command's limit has paused the cluster: how many follow-up steps, such as deliveries, had run.
@@ -64,7 +64,7 @@ impl GameState {
     }
 
     /// Runs `command`. Every command can run in every state, so the same commands also run under other rules.
-    pub(super) fn run(&mut self, cluster: &Cluster, command: Command, observer: Observer<'_>) -> Ended {
+    pub(super) fn run(&mut self, cluster: &Cluster, command: Command, observer: Observer<'_>) -> CommandEnd {
         for exchange in &mut self.client.exchanges {
             exchange.is_new = false;
         }
@@ -83,7 +83,7 @@ impl GameState {
         let refusal = run.begin(command).err();
         run.current.has_waited &= matches!(command.verb, Verb::Get | Verb::Wait);
         run.settle();
-        Ended {
+        CommandEnd {
             refusal,
             paused_at: run.is_paused.then_some(run.followed),
         }
@@ -162,7 +162,7 @@ impl Run<'_> {
     }
 
     /// Takes a follow-up step, or pauses the cluster if the command has reached its limit of such steps.
-    fn follow(&mut self, step: &Action) {
+    fn take_follow_up(&mut self, step: &Action) {
         self.is_paused = self.followed == self.limit;
         if !self.is_paused {
             self.followed += 1;
@@ -174,7 +174,7 @@ impl Run<'_> {
     fn settle(&mut self) {
         let mut wave = Vec::new();
         while !self.is_paused {
-            let due = self.current.due();
+            let due = self.current.due_actions();
             // A step may have made other messages of its wave obsolete.
             wave.retain(|step| due.contains(step));
             if wave.is_empty() {
@@ -183,7 +183,7 @@ impl Run<'_> {
             if wave.is_empty() {
                 return;
             }
-            self.follow(&wave.remove(0));
+            self.take_follow_up(&wave.remove(0));
         }
     }
 
@@ -201,7 +201,7 @@ impl Run<'_> {
             if self.is_paused {
                 break;
             }
-            if self.current.is_calm() || before.all().eq(self.current.state.all()) {
+            if self.current.is_settled() || before.all().eq(self.current.state.all()) {
                 heartbeats.and(elections)?;
                 // From now on the client may expect answers, unless a disk is stalled, which can delay them
                 // indefinitely.
@@ -221,7 +221,7 @@ impl Run<'_> {
                 continue;
             }
             match self.current.step_for(self.cluster, Verb::Timeout, id) {
-                Some(step) => self.follow(&step),
+                Some(step) => self.take_follow_up(&step),
                 None => {
                     result =
                         Err("The scope allows no more heartbeats or timeouts. “Start over” for new ones.")
@@ -241,14 +241,14 @@ impl Run<'_> {
                 && exchange.request.write_level() == Some(AckLevel::Quorum)
         });
         if let Some(awaited) = awaited
-            && self.current.owes_answers()
+            && self.current.must_be_available()
             && self.cluster.scope.limits.quorum_heartbeats > 0
         {
             let why = format!(
                 "{} neither commits nor gives up “{}”",
                 awaited.node, awaited.request
             );
-            self.current.client.suffer(Harm::NoAnswer(why));
+            self.current.client.record_harm(Harm::NoAnswer(why));
         }
     }
 
@@ -257,19 +257,19 @@ impl Run<'_> {
     fn put(&mut self, verb: Verb, node: Option<NodeId>) -> Result<(), &'static str> {
         let asked = self
             .current
-            .running()
+            .running_nodes()
             .find(|it| Some(it.id()) == node && it.serving());
         let Some(leader) = asked.or(self.current.leader()).map(MemNode::id) else {
-            if self.current.owes_answers() {
+            if self.current.must_be_available() {
                 let roles = self
                     .current
-                    .running()
+                    .running_nodes()
                     .map(|it| format!("{} {}", it.id(), words::standing(it)));
                 let why = format!(
                     "no leader takes the put (of the running nodes, {})",
                     joined(roles, "; ")
                 );
-                self.current.client.suffer(Harm::NoAnswer(why));
+                self.current.client.record_harm(Harm::NoAnswer(why));
             }
             return Err(NO_LEADER);
         };
@@ -293,7 +293,7 @@ impl Run<'_> {
         if !self.current.can_read_under(token.position()) {
             return Err("The token names an entry that no log has, and the model has no such read.");
         }
-        let reply = self.ask_in_turn(first, self.current.client.read(self.cluster));
+        let reply = self.ask_in_turn(first, self.current.client.next_read_request(self.cluster));
         let is_resolved = token.in_doubt != self.current.client.token.in_doubt;
         if is_resolved && matches!(reply, Some(Reply::Value { .. })) {
             return self.get(first);
@@ -315,9 +315,9 @@ impl Run<'_> {
             }
             request = self.cluster.rules.fall_back(request);
         }
-        if self.current.owes_answers() {
+        if self.current.must_be_available() {
             let why = "every running node refuses the get".to_owned();
-            self.current.client.suffer(Harm::NoAnswer(why));
+            self.current.client.record_harm(Harm::NoAnswer(why));
         }
         None
     }

@@ -11,7 +11,7 @@ use katakv_model_actors::Cluster;
 /// Bounds the random number of times that a walk draws commands.
 const DRAWS_MAX: usize = 14;
 
-/// The weight of each kind of command, indexed by the `kind` of [`draw`].
+/// The weight of each kind of command, indexed by the `kind` of [`draw_commands`].
 const WEIGHTS: [f64; 9] = [5.0, 4.0, 1.0, 3.0, 2.0, 1.5, 1.0, 2.0, 2.0];
 
 const PUT: Verb = Verb::Put(AckLevel::Quorum);
@@ -25,7 +25,7 @@ pub fn walk(game: &Game, seed: u64) -> (Vec<Command>, GameState) {
     let mut current = game.current.clone();
     let mut commands = Vec::new();
     for _ in 0..=rng.below(DRAWS_MAX) + 2 {
-        for command in draw(rng.weighted(&weights), &game.cluster, &current, &mut rng) {
+        for command in draw_commands(rng.weighted(&weights), &game.cluster, &current, &mut rng) {
             run(&mut current, command);
             commands.push(command);
         }
@@ -46,7 +46,7 @@ pub fn walk(game: &Game, seed: u64) -> (Vec<Command>, GameState) {
 }
 
 /// Generates a random command of the given `kind`, or a few commands that belong together.
-fn draw(kind: usize, cluster: &Cluster, current: &GameState, rng: &mut Rng) -> Vec<Command> {
+fn draw_commands(kind: usize, cluster: &Cluster, current: &GameState, rng: &mut Rng) -> Vec<Command> {
     let ids = current.ids();
     let node = rng.one_of(&ids);
     let at_once = |command: Command| command.limited(Some(0));
@@ -63,7 +63,10 @@ fn draw(kind: usize, cluster: &Cluster, current: &GameState, rng: &mut Rng) -> V
             commands.into_iter().map(at_once).collect()
         }
         1 => {
-            let leaders = current.running().filter(|it| it.serving()).map(|it| it.id());
+            let leaders = current
+                .running_nodes()
+                .filter(|it| it.serving())
+                .map(|it| it.id());
             let targets = Vec::from_iter(leaders.chain([node]));
             vec![PUT.at(rng.one_of(&targets)).limited(limit)]
         }
@@ -88,13 +91,16 @@ fn draw(kind: usize, cluster: &Cluster, current: &GameState, rng: &mut Rng) -> V
 
 /// Removes and simplifies commands for as long as `shows` confirms that they still reproduce the finding.
 pub fn shrunk(mut commands: Vec<Command>, shows: impl Fn(&[Command]) -> bool) -> Vec<Command> {
-    while let Some(simpler) = simpler(&commands).into_iter().find(|simpler| shows(simpler)) {
+    while let Some(simpler) = simpler_candidates(&commands)
+        .into_iter()
+        .find(|simpler| shows(simpler))
+    {
         commands = simpler;
     }
     commands
 }
 
-fn simpler(commands: &[Command]) -> Vec<Vec<Command>> {
+fn simpler_candidates(commands: &[Command]) -> Vec<Vec<Command>> {
     let replaced = |place, by: &[Command]| [&commands[..place], by, &commands[place + 1..]].concat();
     let mut all = Vec::from_iter((0..commands.len()).rev().map(|place| replaced(place, &[])));
     for (place, command) in commands.iter().enumerate() {

@@ -18,7 +18,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 /// Records one delivery or sync for each state. The threads of a search share this value.
 #[derive(Clone, Default)]
-pub(crate) struct Drains(Arc<Mutex<Noted>>);
+pub(crate) struct DrainRecorder(Arc<Mutex<RecordedSteps>>);
 
 thread_local! {
     /// The step that this thread has recorded last, with the digest of the state before it. A search asks for
@@ -28,13 +28,13 @@ thread_local! {
 }
 
 #[derive(Default)]
-struct Noted {
+struct RecordedSteps {
     /// For each recorded step, the digests of the states before and after it.
     steps: Vec<(u64, u64)>,
     drained: Vec<State>,
 }
 
-impl Watcher for Drains {
+impl Watcher for DrainRecorder {
     fn reached(&self, cluster: &Cluster, state: &State, actions: &[Action]) {
         // After the search, Stateright takes the steps to each of its discoveries again.
         if cluster.observed.has_ended.load(Ordering::Relaxed) {
@@ -56,7 +56,7 @@ impl Watcher for Drains {
     }
 }
 
-impl Drains {
+impl DrainRecorder {
     /// Returns a result if the recorded steps show that every state recovers. The search must have been
     /// exhaustive. Returns `None` otherwise, or as soon as `goes_on` returns false.
     pub(crate) fn all_recover(
@@ -64,7 +64,7 @@ impl Drains {
         cluster: &Cluster,
         goes_on: impl Fn() -> bool,
     ) -> Option<Recoverability> {
-        let Noted { steps, drained } = &*self.lock();
+        let RecordedSteps { steps, drained } = &*self.lock();
         let mut repair = Repair::new(cluster);
         let mut timers = 0;
         for state in drained {
@@ -79,7 +79,7 @@ impl Drains {
         })
     }
 
-    fn lock(&self) -> MutexGuard<'_, Noted> {
+    fn lock(&self) -> MutexGuard<'_, RecordedSteps> {
         self.0.lock().expect("nothing panics while it is locked")
     }
 }

@@ -24,7 +24,7 @@
 mod drains;
 mod repair;
 
-pub(crate) use drains::Drains;
+pub(crate) use drains::DrainRecorder;
 
 use crate::shortest;
 use katakv_core::Log;
@@ -139,7 +139,7 @@ pub fn without_repair(cluster: &Cluster, state: &State) -> Option<Vec<Action>> {
 
 /// Describes the state of each replica after one attempt to recover from `state`.
 pub fn attempt_text(cluster: &Cluster, state: &State) -> Option<String> {
-    let end = Repair::new(cluster).after_each_timer(state)?;
+    let end = Repair::new(cluster).fire_each_timer(state)?;
     let nodes = end
         .all()
         .map(|replica| replica.node())

@@ -30,7 +30,7 @@ impl Repair<'_> {
     /// How many timers must fire until the replicas have recovered. `None` if `state` still has something to
     /// deliver or sync, or if `TIMERS_MAX` timers are not enough.
     pub(super) fn timers_needed(&mut self, state: &State) -> Option<usize> {
-        let state = self.at_rest(state)?;
+        let state = self.repair_start_state(state)?;
         let digest = state.digest();
         if let Some(known) = self.known.get(&digest) {
             return *known;
@@ -42,14 +42,14 @@ impl Repair<'_> {
 
     /// Whether timers in some random order repair a drained state. With six nodes there are too many orders to try all.
     pub(super) fn recovers_with_random_timers(&self, state: &State) -> bool {
-        let Some(start) = self.at_rest(state) else {
+        let Some(start) = self.repair_start_state(state) else {
             return false;
         };
         (0..RANDOM_ATTEMPTS.0).any(|attempt| {
             let mut state = start.clone();
             (0..RANDOM_ATTEMPTS.1).any(|timer| {
                 self.is_recovered(&state) || {
-                    let timers = timers(&state);
+                    let timers = repair_actions(&state);
                     let place = mix([attempt, timer]) % timers.len() as u64;
                     state = self
                         .fire(&state, &timers[place as usize])
@@ -61,8 +61,10 @@ impl Repair<'_> {
     }
 
     /// Drains `state`, and then fires the replicas' timers one after the other. Returns the resulting state.
-    pub(super) fn after_each_timer(&self, state: &State) -> Option<State> {
-        let mut state = self.at_rest(state).or_else(|| self.drain(state.clone()))?;
+    pub(super) fn fire_each_timer(&self, state: &State) -> Option<State> {
+        let mut state = self
+            .repair_start_state(state)
+            .or_else(|| self.drain(state.clone()))?;
         for node in Vec::from_iter(state.all().map(|replica| replica.node().id())) {
             let timer = state.replica(node).timer();
             // Skip the timer of a follower whose leader still leads.
@@ -76,7 +78,7 @@ impl Repair<'_> {
     }
 
     /// The state from which a repair begins. `None` if `state` still has something to deliver or sync.
-    fn at_rest(&self, state: &State) -> Option<State> {
+    fn repair_start_state(&self, state: &State) -> Option<State> {
         if state.network().kind() != NetworkKind::Duplicating {
             let is_drained = self.cluster.next_drain_step(state).is_none();
             return is_drained.then(|| self.without_budgets(state));
@@ -95,7 +97,7 @@ impl Repair<'_> {
                 return Some(timers);
             }
             let fired = nearest.iter().flat_map(|state| {
-                let timers = self::timers(state).into_iter();
+                let timers = repair_actions(state).into_iter();
                 timers.filter_map(move |timer| self.fire(state, &timer))
             });
             nearest = fired.filter(|state| seen.insert(state.digest())).collect();
@@ -205,7 +207,7 @@ fn step_in_order(cluster: &Cluster, state: &State) -> Option<(Action, State)> {
 /// The actions that a repair may take. These are each replica's timer, and two inputs that a node gets from
 /// the layout at intervals: that the cluster has begun, and whom to ask if all its peers have left. A leader
 /// that is no longer a member may also step down: it gets no answers, so check-quorum would depose it.
-fn timers(state: &State) -> Vec<Action> {
+fn repair_actions(state: &State) -> Vec<Action> {
     let mut timers = Vec::new();
     let nodes = state.all().map(|replica| replica.node());
     let leaders = nodes.filter(|node| node.serving() && node.committed_group().is_some());
@@ -245,7 +247,7 @@ mod tests {
                 Some(cluster.perform(&stuck, timer)?.state)
                     .filter(|next| next.network().envelopes().len() > 0)
             };
-            let timers = timers(&stuck);
+            let timers = repair_actions(&stuck);
             let steps = steps_until_stuck(&cluster, &timers.iter().find_map(sends).unwrap());
             assert_eq!(steps.map(|steps| !steps.is_empty()), Some(has_steps), "{kind:?}");
         }

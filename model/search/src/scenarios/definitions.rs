@@ -14,7 +14,7 @@ const N0: NodeId = MEMBERS[0];
 const N1: NodeId = MEMBERS[1];
 const N2: NodeId = MEMBERS[2];
 
-const OVERWRITE: Milestone = step(
+const OVERWRITE: Milestone = milestone(
     "the client writes a new value, and n0 acknowledges that",
     |edge| edge.is_overwrite_acknowledged(),
 );
@@ -27,14 +27,14 @@ pub static ALL: [Scenario; 7] = [
         guarantee: "replication",
         scope: "server-restart",
         milestones: &[
-            step(
+            milestone(
                 "n0 acknowledges v0 at level leader, before any follower has it",
-                |edge| edge.acks() == [AckLevel::Leader] && edge.log_ends() == [2, 1, 1],
+                |edge| edge.ack_levels() == [AckLevel::Leader] && edge.log_ends() == [2, 1, 1],
             ),
-            step("n0 crashes, and finds v0 in its log when it restarts", |edge| {
+            milestone("n0 crashes, and finds v0 in its log when it restarts", |edge| {
                 edge.crashes(N0) && edge.log_ends() == [2, 1, 1]
             }),
-            step("n0 is elected again, and applies v0", |edge| {
+            milestone("n0 is elected again, and applies v0", |edge| {
                 edge.node(N0).serving() && edge.stores(N0, 0)
             }),
         ],
@@ -45,20 +45,20 @@ pub static ALL: [Scenario; 7] = [
         guarantee: "replication",
         scope: "server-window",
         milestones: &[
-            step(
+            milestone(
                 "the window of the slow n2 is full of unacknowledged appends",
                 |edge| edge.has_full_window(N2, 2),
             ),
-            step(
+            milestone(
                 "n0 commits one more write with n1, but cannot send it to n2",
-                |edge| edge.stores(N0, edge.window()) && edge.has_full_window(N2, 2),
+                |edge| edge.stores(N0, edge.window_size()) && edge.has_full_window(N2, 2),
             ),
-            step(
+            milestone(
                 "n2 has acknowledged v0, so the window slides and n0 sends that write",
                 |edge| edge.has_full_window(N2, 3),
             ),
-            step("n2 has caught up", |edge| {
-                edge.log_ends() == [edge.window() + 2; 3]
+            milestone("n2 has caught up", |edge| {
+                edge.log_ends() == [edge.window_size() + 2; 3]
             }),
         ],
     },
@@ -68,22 +68,22 @@ pub static ALL: [Scenario; 7] = [
         guarantee: "failover",
         scope: "detection",
         milestones: &[
-            step("n0 sends heartbeats", |edge| edge.fires(N0, Timer::Heartbeat)),
-            step("a heartbeat resets the election timer of n1", |edge| {
+            milestone("n0 sends heartbeats", |edge| edge.fires(N0, Timer::Heartbeat)),
+            milestone("a heartbeat resets the election timer of n1", |edge| {
                 edge.hears_heartbeat(N1)
             }),
-            step("a heartbeat resets the election timer of n2", |edge| {
+            milestone("a heartbeat resets the election timer of n2", |edge| {
                 edge.hears_heartbeat(N2)
             }),
-            step(
+            milestone(
                 "n0 is down from here on: the path lets it take no step after its restart",
                 |edge| edge.crashes(N0) && edge.leaders_of_followers() == [Some(N0); 2],
             ),
-            step(
+            milestone(
                 "no heartbeat arrives, and the election timer of n1 fires",
                 |edge| edge.fires(N1, Timer::Election) && edge.leaders_of_followers() == [None, Some(N0)],
             )
-            .without(N0),
+            .with_node_down(N0),
         ],
     },
     Scenario {
@@ -92,29 +92,33 @@ pub static ALL: [Scenario; 7] = [
         guarantee: "failover",
         scope: "dead-leader",
         milestones: &[
-            step(
+            milestone(
                 "n0 is down from here on: the path lets it take no step after its restart. n1 has the committed v0, and n2 does not",
-                |edge| edge.crashes(N0) && edge.acks() == [AckLevel::Quorum] && edge.log_ends() == [2, 2, 1],
+                |edge| {
+                    edge.crashes(N0)
+                        && edge.ack_levels() == [AckLevel::Quorum]
+                        && edge.log_ends() == [2, 2, 1]
+                },
             ),
-            step("the stale n2 is the first to ask for support", |edge| {
+            milestone("the stale n2 is the first to ask for support", |edge| {
                 edge.fires(N2, Timer::Election) && edge.node(N1).leader() == Some(N0)
             })
-            .without(N0),
-            step(
+            .with_node_down(N0),
+            milestone(
                 "n1 has no leader and is free to vote, but refuses n2, whose log is behind",
                 |edge| edge.refuses_candidate(N1, N2),
             )
-            .without(N0),
-            step("n2 grants the pre-vote of n1", |edge| {
+            .with_node_down(N0),
+            milestone("n2 grants the pre-vote of n1", |edge| {
                 edge.action.node() == N2 && edge.grants_pre_vote()
             })
             .only_in(|scope| scope.limits.pre_vote)
-            .without(N0),
-            step("n1 campaigns", |edge| edge.campaigns(N1)).without(N0),
-            step("n1 has won with the vote of n2, which follows it", |edge| {
+            .with_node_down(N0),
+            milestone("n1 campaigns", |edge| edge.campaigns(N1)).with_node_down(N0),
+            milestone("n1 has won with the vote of n2, which follows it", |edge| {
                 edge.leaders_of_followers() == [Some(N1); 2]
             })
-            .without(N0),
+            .with_node_down(N0),
         ],
     },
     Scenario {
@@ -123,36 +127,37 @@ pub static ALL: [Scenario; 7] = [
         guarantee: "failover",
         scope: "rolled-back",
         milestones: &[
-            step(
+            milestone(
                 "n0 has acknowledged its writes, and is down from here on. n1 has all but the last, and n2 has none",
                 |edge| {
                     (edge.crashes(N0) || edge.cluster.scope.crashes == 0)
                         && edge.is_overwrite_acknowledged()
-                        && edge.log_ends() == [edge.overwrite() + 2, edge.overwrite() + 1, 1]
+                        && edge.log_ends() == [edge.overwrite_number() + 2, edge.overwrite_number() + 1, 1]
                         && edge.leaders_of_followers() == [Some(N0); 2]
                 },
             ),
-            step("n1 is elected, and copies the surviving write to n2", |edge| {
-                let has_write =
-                    |node: &MemNode| node.log().epoch_at(Index(edge.overwrite() + 1)) == Some(Epoch(1));
-                edge.delivers(N1, N2).is_some()
+            milestone("n1 is elected, and copies the surviving write to n2", |edge| {
+                let has_write = |node: &MemNode| {
+                    node.log().epoch_at(Index(edge.overwrite_number() + 1)) == Some(Epoch(1))
+                };
+                edge.delivered_message(N1, N2).is_some()
                     && has_write(edge.node(N2))
                     && !has_write(edge.before.replica(N2).node())
             })
             .only_in(Scope::has_server_switches)
-            .without(N0),
-            step(
+            .with_node_down(N0),
+            milestone(
                 "n1 leads, and commits what it has along with its barrier",
                 |edge| edge.node(N1).serving() && edge.has_old_value(N1),
             )
-            .without(N0),
-            step("n0 is back, and rolls the last write back", |edge| {
-                edge.node(N0).log().epoch_at(Index(edge.overwrite() + 2)) > Some(Epoch(1))
+            .with_node_down(N0),
+            milestone("n0 is back, and rolls the last write back", |edge| {
+                edge.node(N0).log().epoch_at(Index(edge.overwrite_number() + 2)) > Some(Epoch(1))
             }),
-            step(
-                "the client of that write is told LOST",
-                |edge| matches!(edge.reply_from(N1), Some(Reply::Lost(range)) if range.first == Index(edge.overwrite() + 2)),
-            ),
+            milestone("the client of that write is told LOST", |edge| {
+                matches!(edge.reply_from(N1), Some(Reply::Lost(range))
+                    if range.first == Index(edge.overwrite_number() + 2))
+            }),
         ],
     },
     Scenario {
@@ -162,15 +167,15 @@ pub static ALL: [Scenario; 7] = [
         scope: "stale-follower",
         milestones: &[
             OVERWRITE,
-            step(
+            milestone(
                 "the client's read goes to n2, with the token of that write",
                 |edge| edge.asks(N2),
             )
             .only_in(|scope| scope.client.is_some()),
-            step("n2 still has the old value, so it refuses the read", |edge| {
+            milestone("n2 still has the old value, so it refuses the read", |edge| {
                 edge.is_not_caught_up(N2) && edge.has_old_value(N2)
             }),
-            step("the read goes on to n0, and returns the new value", |edge| {
+            milestone("the read goes on to n0, and returns the new value", |edge| {
                 edge.returns_new_value(N0)
             }),
         ],
@@ -182,32 +187,32 @@ pub static ALL: [Scenario; 7] = [
         scope: "fallback",
         milestones: &[
             OVERWRITE,
-            step(
+            milestone(
                 "the client's preferred replica n0 is down from here on: it takes no step after its restart",
                 |edge| edge.crashes(N0),
             )
             .only_in(|scope| scope.crashes > 0),
-            step(
+            milestone(
                 "the client's read goes to n0, which is dead and never answers",
                 |edge| edge.asks(N0),
             )
             .only_in(|scope| scope.client.is_some())
-            .without(N0),
-            step(
+            .with_node_down(N0),
+            milestone(
                 "the read falls back to n2, which lacks the write and refuses",
-                |edge| edge.is_not_caught_up(N2) && edge.log_ends()[2] < edge.overwrite() + 2,
+                |edge| edge.is_not_caught_up(N2) && edge.log_ends()[2] < edge.overwrite_number() + 2,
             )
             .only_in(falls_back_across_a_failover)
-            .without(N0),
-            step("n2 catches up with the new leader n1", |edge| {
-                edge.delivers(N1, N2).is_some() && edge.stores(N2, edge.overwrite())
+            .with_node_down(N0),
+            milestone("n2 catches up with the new leader n1", |edge| {
+                edge.delivered_message(N1, N2).is_some() && edge.stores(N2, edge.overwrite_number())
             })
             .only_in(falls_back_across_a_failover)
-            .without(N0),
-            step("n2 answers the read with the new value", |edge| {
+            .with_node_down(N0),
+            milestone("n2 answers the read with the new value", |edge| {
                 edge.returns_new_value(N2)
             })
-            .without(N0),
+            .with_node_down(N0),
         ],
     },
 ];
@@ -220,33 +225,33 @@ pub static WHOLE_DESIGN: Scenario = Scenario {
     guarantee: "read-your-writes",
     scope: "whole-design",
     milestones: &[
-        step(
+        milestone(
             "n0 and n1 have synced the client's write, and n0 acknowledges it. n2 lacks the write",
-            |edge| edge.acks() == [AckLevel::Quorum] && edge.log_ends() == [2, 2, 1],
+            |edge| edge.ack_levels() == [AckLevel::Quorum] && edge.log_ends() == [2, 2, 1],
         )
-        .without(N2),
-        step(
+        .with_node_down(N2),
+        milestone(
             "n0 is down from here on: the path lets it take no step after its restart",
             |edge| edge.crashes(N0),
         )
-        .without(N2),
-        step("the election timer of n2 fires", |edge| {
+        .with_node_down(N2),
+        milestone("the election timer of n2 fires", |edge| {
             edge.fires(N2, Timer::Election) && edge.log_ends()[2] == 1
         })
-        .without(N0),
-        step("n1 is elected, and commits the write with n2", |edge| {
+        .with_node_down(N0),
+        milestone("n1 is elected, and commits the write with n2", |edge| {
             edge.node(N1).serving()
         })
-        .without(N0),
-        step("the client's read goes to the follower n2", |edge| edge.asks(N2)).without(N0),
-        step("n2 answers with the value of the write", |edge| {
+        .with_node_down(N0),
+        milestone("the client's read goes to the follower n2", |edge| edge.asks(N2)).with_node_down(N0),
+        milestone("n2 answers with the value of the write", |edge| {
             edge.returns_new_value(N2)
         })
-        .without(N0),
+        .with_node_down(N0),
     ],
 };
 
-const fn step(says: &'static str, is_passed_by: fn(&Edge<'_>) -> bool) -> Milestone {
+const fn milestone(says: &'static str, is_passed_by: fn(&Edge<'_>) -> bool) -> Milestone {
     Milestone {
         says,
         is_passed_by,
@@ -266,7 +271,7 @@ fn value_of(write: u64) -> Bytes {
 }
 
 impl Milestone {
-    const fn without(mut self, down: NodeId) -> Milestone {
+    const fn with_node_down(mut self, down: NodeId) -> Milestone {
         self.down = Some(down);
         self
     }
@@ -289,7 +294,7 @@ impl Edge<'_> {
     }
 
     /// The levels of the acknowledged writes.
-    fn acks(&self) -> Vec<AckLevel> {
+    fn ack_levels(&self) -> Vec<AckLevel> {
         self.after.history.acks.iter().map(|ack| ack.level).collect()
     }
 
@@ -299,7 +304,7 @@ impl Edge<'_> {
     }
 
     /// The number of the write that overwrites the key: the client actor's first, or else v1.
-    fn overwrite(&self) -> u64 {
+    fn overwrite_number(&self) -> u64 {
         let scope = &self.cluster.scope;
         if scope.has_writing_client() {
             scope.first_client_write().into()
@@ -309,17 +314,17 @@ impl Edge<'_> {
     }
 
     fn is_overwrite_acknowledged(&self) -> bool {
-        self.acks().len() as u64 > self.overwrite()
+        self.ack_levels().len() as u64 > self.overwrite_number()
     }
 
     fn has_old_value(&self, id: NodeId) -> bool {
-        self.overwrite()
+        self.overwrite_number()
             .checked_sub(1)
             .is_some_and(|old| self.stores(id, old))
     }
 
     /// How many appends fill a window. At least two, because a single append would show no pipelining.
-    fn window(&self) -> u64 {
+    fn window_size(&self) -> u64 {
         self.cluster.scope.limits.window.max(2).into()
     }
 
@@ -331,7 +336,9 @@ impl Edge<'_> {
             .progress_of(follower)
             .into_iter()
             .flat_map(|it| &it.in_flight);
-        in_flight.map(|index| index.0).eq(first..first + self.window())
+        in_flight
+            .map(|index| index.0)
+            .eq(first..first + self.window_size())
     }
 
     /// The leader that n1 knows, and the leader that n2 knows.
@@ -352,7 +359,7 @@ impl Edge<'_> {
             && self.node(id).epoch() > self.before.replica(id).node().epoch()
     }
 
-    fn delivers(&self, sender: NodeId, receiver: NodeId) -> Option<&Message> {
+    fn delivered_message(&self, sender: NodeId, receiver: NodeId) -> Option<&Message> {
         match self.action {
             Action::Deliver {
                 from,
@@ -379,7 +386,7 @@ impl Edge<'_> {
     /// Whether `voter` denies a vote or a pre-vote, and only the candidate's log can be the reason.
     fn refuses_candidate(&self, voter: NodeId, candidate: NodeId) -> bool {
         let node = self.node(voter);
-        match self.delivers(candidate, voter) {
+        match self.delivered_message(candidate, voter) {
             Some(Message::RequestVote { .. }) => node.hard().vote.is_none(),
             Some(Message::PreVote { epoch, .. }) => {
                 *epoch == node.epoch() && node.leader().is_none() && !self.grants_pre_vote()
@@ -396,7 +403,7 @@ impl Edge<'_> {
     }
 
     fn hears_heartbeat(&self, id: NodeId) -> bool {
-        matches!(self.delivers(N0, id), Some(Message::Append { entries, .. }) if entries.is_empty())
+        matches!(self.delivered_message(N0, id), Some(Message::Append { entries, .. }) if entries.is_empty())
             && self.effects().contains(&Effect::Arm(Timer::Election))
     }
 
@@ -422,7 +429,8 @@ impl Edge<'_> {
     }
 
     fn returns_new_value(&self, id: NodeId) -> bool {
-        matches!(self.reply_from(id), Some(Reply::Value { value, .. }) if value == Some(value_of(self.overwrite())))
+        matches!(self.reply_from(id), Some(Reply::Value { value, .. })
+            if value == Some(value_of(self.overwrite_number())))
     }
 
     fn effects(&self) -> Vec<Effect> {
