@@ -29,7 +29,7 @@ pub(crate) enum ClaimLine<'a> {
 
 impl ClaimLine<'_> {
     /// Parses a line of the header, which is below `scope:` and before the first step.
-    pub(crate) fn in_head(line: &str) -> Option<ClaimLine<'_>> {
+    pub(crate) fn parse_header_line(line: &str) -> Option<ClaimLine<'_>> {
         let (key, value) = line.split_once(':')?;
         Some(match key.trim().to_lowercase().as_str() {
             "always" => ClaimLine::Always(value),
@@ -43,7 +43,7 @@ impl ClaimLine<'_> {
     }
 
     /// Parses a line between two steps. The caller has removed any comment from it.
-    pub(crate) fn between_steps(line: &str) -> Option<ClaimLine<'_>> {
+    pub(crate) fn parse_between_steps(line: &str) -> Option<ClaimLine<'_>> {
         let words = String::from_iter(line.to_lowercase().split_whitespace());
         if words.starts_with("thefaultsend") {
             return Some(ClaimLine::FaultsEnd(line));
@@ -74,7 +74,7 @@ fn unquoted(value: &str) -> String {
 
 impl Claim {
     /// The lines below `scope:`.
-    pub(crate) fn head(&self) -> String {
+    pub(crate) fn header_text(&self) -> String {
         let asked = match &self.question {
             None => Vec::new(),
             Some(Question::Always(property)) => vec![("always", property)],
@@ -135,7 +135,7 @@ impl Reader {
             ClaimLine::FaultsEnd(sentence) => {
                 let begun = FairRun {
                     faulty_steps: steps,
-                    away: away(sentence)?,
+                    away: parse_away_node(sentence)?,
                     cycle_from: None,
                 };
                 run.replace(begun).is_some()
@@ -161,7 +161,7 @@ impl Reader {
     }
 }
 
-fn away(sentence: &str) -> Result<Option<NodeId>, &'static str> {
+fn parse_away_node(sentence: &str) -> Result<Option<NodeId>, &'static str> {
     let words = String::from_iter(sentence.to_lowercase().split_whitespace());
     let Some((before, _)) = words.split_once("staysaway") else {
         return Ok(None);

@@ -7,7 +7,7 @@ use katakv_model_actors::cluster::step::Step;
 use katakv_model_actors::{Action, Cluster, MemNode};
 
 /// The decision of `step`, in words that follow the replica's name.
-pub(crate) fn of(cluster: &Cluster, step: &Step<'_>) -> Option<String> {
+pub(crate) fn decision_phrase(cluster: &Cluster, step: &Step<'_>) -> Option<String> {
     let (before, after) = step
         .replica()
         .filter(|(before, after)| before.refused() == after.refused())?;
@@ -17,7 +17,7 @@ pub(crate) fn of(cluster: &Cluster, step: &Step<'_>) -> Option<String> {
     }
     let (from, _, message) = step.delivered()?;
     let answers = |is_it: fn(&Message) -> bool| {
-        let mut all = sent(step).chain(held(before.node(), node));
+        let mut all = sent_messages(step).chain(newly_held_messages(before.node(), node));
         all.any(|(to, answer)| to == from && is_it(answer))
     };
     let reason = || String::from_iter(denial::reason(cluster, step).map(|why| format!(": {why}")));
@@ -52,7 +52,7 @@ pub(crate) fn loses_quorum(step: &Step<'_>) -> bool {
 }
 
 /// The messages that leave in `step`, each with its receiver.
-pub(crate) fn sent<'a>(step: &'a Step<'_>) -> impl Iterator<Item = (NodeId, &'a Message)> {
+pub(crate) fn sent_messages<'a>(step: &'a Step<'_>) -> impl Iterator<Item = (NodeId, &'a Message)> {
     step.effects().filter_map(|effect| match effect {
         Effect::Send { to, message } => Some((*to, message)),
         _ => None,
@@ -60,7 +60,10 @@ pub(crate) fn sent<'a>(step: &'a Step<'_>) -> impl Iterator<Item = (NodeId, &'a 
 }
 
 /// The messages that a step from `old` to `new` has begun to hold until the next sync.
-pub(crate) fn held<'a>(old: &'a MemNode, new: &'a MemNode) -> impl Iterator<Item = (NodeId, &'a Message)> {
+pub(crate) fn newly_held_messages<'a>(
+    old: &'a MemNode,
+    new: &'a MemNode,
+) -> impl Iterator<Item = (NodeId, &'a Message)> {
     let copies = |node: &'a MemNode, message| node.held_messages().filter(|it| *it == message).count();
     new.held_messages()
         .filter(move |it| copies(new, *it) > copies(old, *it))

@@ -13,7 +13,7 @@ pub(crate) fn reason(cluster: &Cluster, step: &Step<'_>) -> Option<String> {
     let mut node = step.replica()?.0.node().clone();
     let mut input = step.transition.input.as_deref()?.clone();
     cluster.rules.edit_input(&node, &mut input);
-    let watched = Watched {
+    let watched = RefusalRecorder {
         mutation: cluster.rules,
         refusal: Mutex::default(),
         reason: OnceLock::new(),
@@ -23,7 +23,7 @@ pub(crate) fn reason(cluster: &Cluster, step: &Step<'_>) -> Option<String> {
 }
 
 /// Forwards the election rules to `mutation`, and records their refusals.
-struct Watched {
+struct RefusalRecorder {
     mutation: &'static DynRules,
     /// Why the latest rule refuses the request, if it does.
     refusal: Mutex<Option<String>>,
@@ -31,7 +31,7 @@ struct Watched {
     reason: OnceLock<Option<String>>,
 }
 
-impl Watched {
+impl RefusalRecorder {
     fn allows(&self, rule: impl Fn(&dyn Rules) -> bool, refusal: &str) -> bool {
         let is_allowed = rule(self.mutation.rules());
         if let Ok(mut latest) = self.refusal.lock() {
@@ -41,7 +41,7 @@ impl Watched {
     }
 }
 
-impl Rules for Watched {
+impl Rules for RefusalRecorder {
     fn ignores_stale_epoch(&self, message: &Message, own: Epoch) -> bool {
         let refusal = "the request is from an earlier epoch";
         !self.allows(|it| !it.ignores_stale_epoch(message, own), refusal)
@@ -57,12 +57,12 @@ impl Rules for Watched {
     }
 
     fn may_vote(&self, vote: Option<NodeId>, candidate: NodeId) -> bool {
-        let refusal = format!("it has already voted for {} in this epoch", name(vote));
+        let refusal = format!("it has already voted for {} in this epoch", node_name(vote));
         self.allows(|it| it.may_vote(vote, candidate), &refusal)
     }
 
     fn may_pre_vote(&self, leader: Option<NodeId>, candidate: NodeId) -> bool {
-        let refusal = format!("it still takes {} for the leader", name(leader));
+        let refusal = format!("it still takes {} for the leader", node_name(leader));
         self.allows(|it| it.may_pre_vote(leader, candidate), &refusal)
     }
 
@@ -80,6 +80,6 @@ impl Rules for Watched {
     }
 }
 
-fn name(node: Option<NodeId>) -> String {
+fn node_name(node: Option<NodeId>) -> String {
     node.map_or("nobody".to_owned(), |node| node.to_string())
 }

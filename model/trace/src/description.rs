@@ -34,11 +34,11 @@ impl Description {
             transition,
         };
         Description {
-            event: wording::event(&step),
+            event: wording::step_sentence(&step),
             subject: subject(action),
-            results: outcome::of(cluster, &step),
-            routine: routine(&step),
-            decision: decision::of(cluster, &step),
+            results: outcome::result_phrases(cluster, &step),
+            routine: routine_phrases(&step),
+            decision: decision::decision_phrase(cluster, &step),
         }
     }
 
@@ -73,7 +73,7 @@ impl Description {
 }
 
 /// Phrases for the routine results of a step: a replica's messages, its timer, and a leader's bookkeeping.
-fn routine(step: &Step<'_>) -> Vec<String> {
+fn routine_phrases(step: &Step<'_>) -> Vec<String> {
     let Some((before, after)) = step
         .replica()
         .filter(|(before, after)| before.refused() == after.refused())
@@ -94,17 +94,19 @@ fn routine(step: &Step<'_>) -> Vec<String> {
             phrases.push("changes nothing".to_owned());
         }
     }
-    for (kind, receivers) in by_kind(decision::sent(step)) {
+    for (kind, receivers) in receivers_by_kind(decision::sent_messages(step)) {
         phrases.push(format!("sends {kind} to {}", listed(receivers)));
     }
-    for kind in by_kind(decision::held(before.node(), after.node())).keys() {
+    for kind in receivers_by_kind(decision::newly_held_messages(before.node(), after.node())).keys() {
         phrases.push(format!("holds back {kind} until its disk has synced"));
     }
     phrases
 }
 
 /// The receivers of each kind of message.
-fn by_kind<'a>(messages: impl Iterator<Item = (NodeId, &'a Message)>) -> BTreeMap<String, BTreeSet<NodeId>> {
+fn receivers_by_kind<'a>(
+    messages: impl Iterator<Item = (NodeId, &'a Message)>,
+) -> BTreeMap<String, BTreeSet<NodeId>> {
     let mut kinds = BTreeMap::<_, BTreeSet<_>>::new();
     for (to, message) in messages {
         let kind = String::from_iter(message.to_string().split(' ').next());

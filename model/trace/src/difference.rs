@@ -13,12 +13,12 @@ use katakv_model_process::text::{joined, listed};
 use std::fmt::Debug;
 
 /// These topics come first, whichever side has them.
-const FOREMOST: [&str; 7] = [
+const FIRST_TOPICS: [&str; 7] = [
     "refusal", "ahead", "record", "snapshot", "message", "reply", "held",
 ];
 
 /// The topics that are left out if the records differ, because they would only repeat that difference.
-const RECORDED: [&str; 4] = ["epoch", "vote", "members", "log"];
+const TOPICS_IMPLIED_BY_RECORDS: [&str; 4] = ["epoch", "vote", "members", "log"];
 
 /// Something that a replica does or has.
 #[derive(Clone, PartialEq)]
@@ -55,33 +55,33 @@ impl Phrases {
     pub fn effects<'a>(mut self, effects: impl IntoIterator<Item = &'a Effect>) -> Phrases {
         for effect in effects {
             match effect {
-                Effect::Persist(record) => self.record(record),
+                Effect::Persist(record) => self.add_record(record),
                 Effect::Send { to, message } => {
                     self.add_message("message", "sends", *to, message);
                     if let Message::Snapshot { snapshot, .. } = message {
-                        self.history("the snapshot that it sends", &snapshot.epoch_history);
+                        self.add_history("the snapshot that it sends", &snapshot.epoch_history);
                         if let SnapshotData::Inline(data) = &snapshot.state {
-                            self.data("puts", " into the snapshot that it sends", data);
+                            self.add_store_data("puts", " into the snapshot that it sends", data);
                         }
                     }
                 }
                 Effect::Reply { reply, .. } => self.add("reply", format!("answers “{reply}”")),
-                Effect::Arm(timer) => self.add("timer", format!("restarts its {} timer", name(*timer))),
+                Effect::Arm(timer) => self.add("timer", format!("restarts its {} timer", timer_name(*timer))),
             }
         }
         self
     }
 
-    fn record(&mut self, record: &Record) {
+    fn add_record(&mut self, record: &Record) {
         self.add("record", format!("records “{}”", record_text(record)));
         if let Some(Base::Compacted(history)) = &record.base {
-            self.history("the record of its compaction", history);
+            self.add_history("the record of its compaction", history);
         }
     }
 
     /// Adds the epoch history and the group that replace compacted entries. `place` says where they are
     /// stored.
-    fn history(&mut self, place: &str, history: &EpochHistory) {
+    fn add_history(&mut self, place: &str, history: &EpochHistory) {
         self.add("history", format!("puts the epochs “{history}” into {place}"));
         if let Some(group) = history.group() {
             self.add(
@@ -91,7 +91,7 @@ impl Phrases {
         }
     }
 
-    fn data(&mut self, verb: &str, place: &str, store: &StoreData) {
+    fn add_store_data(&mut self, verb: &str, place: &str, store: &StoreData) {
         for (key, found) in &store.data {
             self.add(
                 "data",
@@ -121,7 +121,7 @@ impl Phrases {
     pub fn timer(mut self, timer: Option<Timer>) -> Phrases {
         self.add(
             "armed",
-            format!("waits for the timer “{}”", timer.map_or("none", name)),
+            format!("waits for the timer “{}”", timer.map_or("none", timer_name)),
         );
         self
     }
@@ -131,7 +131,7 @@ impl Phrases {
         for (to, message) in node.held_messages() {
             self.add_message("held", "waits for its disk before it sends", to, message);
         }
-        self.add("role", role(node));
+        self.add("role", role_text(node));
         self.add("epoch", format!("goes on in epoch {}", node.epoch().0));
         match node.hard().vote {
             Some(vote) => self.add("vote", format!("remembers its vote for {vote}")),
@@ -148,8 +148,8 @@ impl Phrases {
         if let Some(group) = node.group() {
             self.add("members", format!("takes “{}” for the members", group.members));
         }
-        self.log(node);
-        self.data("keeps", " in its store", node.store().contents());
+        self.add_log(node);
+        self.add_store_data("keeps", " in its store", node.store().contents());
         for entry in node.store().in_quarantine() {
             self.add("quarantine", format!("keeps {entry} in quarantine"));
         }
@@ -170,7 +170,7 @@ impl Phrases {
         self
     }
 
-    fn log(&mut self, node: &MemNode) {
+    fn add_log(&mut self, node: &MemNode) {
         for entry in node.log().all() {
             self.add("log", format!("keeps “{entry}” in its log"));
         }
@@ -270,7 +270,7 @@ impl Phrases {
             }
         }
         topics.sort_by_key(|topic| {
-            FOREMOST
+            FIRST_TOPICS
                 .iter()
                 .position(|first| first == topic)
                 .unwrap_or(usize::MAX)
@@ -288,7 +288,9 @@ impl Phrases {
             phrase.words += " once more";
         }
         let differs = |topic: &str| own.iter().chain(&others).any(|phrase| phrase.topic == topic);
-        topics.retain(|topic| differs(topic) && !(differs("record") && RECORDED.contains(topic)));
+        topics.retain(|topic| {
+            differs(topic) && !(differs("record") && TOPICS_IMPLIED_BY_RECORDS.contains(topic))
+        });
         let about = |topic| {
             let of =
                 |side: &Vec<Phrase>| Phrases(side.iter().filter(|it| it.topic == topic).cloned().collect());
@@ -384,27 +386,27 @@ fn store_ahead_of_disk(replica: &Replica) -> Option<String> {
     })
 }
 
-fn name(timer: Timer) -> &'static str {
+fn timer_name(timer: Timer) -> &'static str {
     match timer {
         Timer::Election => "election",
         Timer::Heartbeat => "heartbeat",
     }
 }
 
-fn given_by(vote: &str, voters: impl IntoIterator<Item: ToString>) -> String {
+fn votes_text(vote: &str, voters: impl IntoIterator<Item: ToString>) -> String {
     let voters = Vec::from_iter(voters);
     let plural = if voters.len() == 1 { "" } else { "s" };
     format!("the {vote}{plural} of {}", listed(voters))
 }
 
-fn role(node: &MemNode) -> String {
+fn role_text(node: &MemNode) -> String {
     match node.role() {
         Role::Follower { leader: Some(leader) } => format!("follows {leader}"),
         Role::Follower { leader: None } => "waits for a leader".to_owned(),
         Role::PreCandidate { granted } if granted.is_empty() => "asks for pre-votes".to_owned(),
-        Role::PreCandidate { granted } => format!("counts {}", given_by("pre-vote", granted)),
+        Role::PreCandidate { granted } => format!("counts {}", votes_text("pre-vote", granted)),
         Role::Candidate { votes } if votes.is_empty() => "campaigns".to_owned(),
-        Role::Candidate { votes } => format!("counts {}", given_by("vote", votes)),
+        Role::Candidate { votes } => format!("counts {}", votes_text("vote", votes)),
         Role::Leader(_) if node.transfer_target().is_some() => "leads while it hands over".to_owned(),
         Role::Leader(_) if node.serving() => "serves as the leader".to_owned(),
         Role::Leader(_) => "leads without serving".to_owned(),

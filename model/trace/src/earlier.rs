@@ -5,14 +5,17 @@ use katakv_model_actors::cluster::step::Step;
 use katakv_model_actors::{Action, Replica};
 
 /// The remarks on `step`, which follows the steps `earlier`.
-pub(crate) fn of(earlier: &[Step<'_>], step: &Step<'_>) -> impl Iterator<Item = String> + use<> {
-    [late_message(earlier, step), second_leader(earlier, step)]
-        .into_iter()
-        .flatten()
+pub(crate) fn step_remarks(earlier: &[Step<'_>], step: &Step<'_>) -> impl Iterator<Item = String> + use<> {
+    [
+        late_message_remark(earlier, step),
+        second_leader_remark(earlier, step),
+    ]
+    .into_iter()
+    .flatten()
 }
 
 /// A remark if `step` delivers a message that was sent before its sender or receiver restarted.
-fn late_message(earlier: &[Step<'_>], step: &Step<'_>) -> Option<String> {
+fn late_message_remark(earlier: &[Step<'_>], step: &Step<'_>) -> Option<String> {
     let (from, to, message) = step.delivered()?;
     let message = message.clone();
     let send = Effect::Send { to, message };
@@ -36,9 +39,9 @@ pub(crate) fn is_restart(action: &Action) -> bool {
     matches!(action, Action::Crash { .. } | Action::Lose { .. })
 }
 
-fn second_leader(earlier: &[Step<'_>], step: &Step<'_>) -> Option<String> {
-    let epoch = won(step)?;
-    let (number, first) = (1..).zip(earlier).find(|(_, it)| won(it) == Some(epoch))?;
+fn second_leader_remark(earlier: &[Step<'_>], step: &Step<'_>) -> Option<String> {
+    let epoch = won_epoch(step)?;
+    let (number, first) = (1..).zip(earlier).find(|(_, it)| won_epoch(it) == Some(epoch))?;
     let leader = first.action.node();
     Some(format!(
         "Epoch {} is won again: {leader} won it in step {number}.",
@@ -46,7 +49,7 @@ fn second_leader(earlier: &[Step<'_>], step: &Step<'_>) -> Option<String> {
     ))
 }
 
-fn won(step: &Step<'_>) -> Option<Epoch> {
+fn won_epoch(step: &Step<'_>) -> Option<Epoch> {
     let (before, after) = step.replica()?;
     let leads = |replica: &Replica| matches!(replica.node().role(), Role::Leader(_));
     (leads(after) && !leads(before)).then(|| after.node().epoch())

@@ -10,7 +10,7 @@ use katakv_model_process::text::joined;
 
 /// Draws `state`, which is the state after `steps`, as lines below `title`. The model's logs are short enough
 /// to fit on one line each.
-pub(crate) fn of(title: &str, state: &State, steps: &[Step<'_>]) -> String {
+pub(crate) fn draw_state(title: &str, state: &State, steps: &[Step<'_>]) -> String {
     let rows = Vec::from_iter(state.all().map(|replica| row(replica, steps)));
     let width = |column: usize| {
         let cells = rows.iter().filter_map(|row| row.get(column));
@@ -25,9 +25,9 @@ pub(crate) fn of(title: &str, state: &State, steps: &[Step<'_>]) -> String {
             .enumerate()
             .map(|(column, cell)| format!("{cell:0$}", width(column)));
         lines.push(format!("  {}", joined(cells, "  ").trim_end()));
-        lines.extend(older_disk(replica));
+        lines.extend(older_disk_line(replica));
     }
-    lines.extend(contents(state));
+    lines.extend(contents_line(state));
     lines.join("\n")
 }
 
@@ -40,13 +40,13 @@ fn row(replica: &Replica, steps: &[Step<'_>]) -> Vec<String> {
         let hard = replica.disk().hard();
         let words = format!("{} is down; its disk has epoch {}", node.id(), hard.epoch.0);
         (
-            vec![words, vote(hard), String::new(), String::new()],
+            vec![words, vote_text(hard), String::new(), String::new()],
             replica.disk().log(),
         )
     } else {
         let cells = vec![
             format!("{} {}", node.id(), standing(node)),
-            vote(node.hard()),
+            vote_text(node.hard()),
             format!("commit {}", node.commit()),
             format!("applied {}", node.applied().index),
         ];
@@ -77,13 +77,13 @@ fn is_synced(replica: &Replica, entry: EntryId) -> bool {
         || disk.damaged() && entry.index <= replica.node().durable()
 }
 
-fn vote(hard: HardState) -> String {
+fn vote_text(hard: HardState) -> String {
     hard.vote
         .map_or("no vote".to_owned(), |vote| format!("vote {vote}"))
 }
 
 /// A line with the synced epoch and vote, if they differ from those in memory.
-fn older_disk(replica: &Replica) -> Option<String> {
+fn older_disk_line(replica: &Replica) -> Option<String> {
     let in_memory = replica.node().hard();
     let on_disk = replica.disk().hard();
     let differs = (in_memory.epoch, in_memory.vote) != (on_disk.epoch, on_disk.vote);
@@ -93,13 +93,13 @@ fn older_disk(replica: &Replica) -> Option<String> {
         format!(
             "     its synced disk has epoch {} and {}",
             on_disk.epoch.0,
-            vote(on_disk)
+            vote_text(on_disk)
         )
     })
 }
 
 /// A line that describes the contents of all entries in the logs.
-fn contents(state: &State) -> Option<String> {
+fn contents_line(state: &State) -> Option<String> {
     let mut entries: Vec<&Entry> = Vec::new();
     for entry in state.all().flat_map(|replica| replica.node().log().all()) {
         if !entries.contains(&entry) {

@@ -6,14 +6,14 @@ use crate::{Claimed, Description, ReplayError, Trace, facts, text};
 use katakv_model_actors::State;
 use serde_json::{Map, Value, json};
 
-const ACTION: &str = "mbt::actionTaken";
-const MESSAGES: &str = "messages";
+const ACTION_VARIABLE: &str = "mbt::actionTaken";
+const MESSAGES_VARIABLE: &str = "messages";
 
 /// The types of a replica and of the acknowledged writes, as Apalache writes them.
-const NODE: &str = "{ applied: Int, commit: Int, compacted: Int, epoch: Int, id: Str, is_moving: Bool, is_voter: Bool, \
+const NODE_TYPE: &str = "{ applied: Int, commit: Int, compacted: Int, epoch: Int, id: Str, is_moving: Bool, is_voter: Bool, \
     last: Int, leader: Str, log: Seq({ epoch: Int, index: Int, is_write: Bool }), members: Seq(Str), role: Str, \
     serves: Bool, synced: Int, value: Str, vote: Str }";
-const ACKS: &str =
+const ACKS_TYPE: &str =
     "Seq({ answers: Seq(Str), copies: Int, epoch: Int, index: Int, level: Str, node: Str, value: Str })";
 
 impl Trace {
@@ -34,18 +34,19 @@ impl Trace {
             let mut variables: Map<_, _> = facts::NAMES.into_iter().map(fact).collect();
             variables.insert("#meta".to_owned(), json!({"index": index}));
             let in_flight = state.network().envelopes().map(ToString::to_string);
-            variables.insert(MESSAGES.to_owned(), in_flight.collect());
-            variables.insert(ACTION.to_owned(), Value::String(step));
+            variables.insert(MESSAGES_VARIABLE.to_owned(), in_flight.collect());
+            variables.insert(ACTION_VARIABLE.to_owned(), Value::String(step));
             variables
         };
         let mutant = self.mutant.as_deref().unwrap_or("none");
         let types = json!({
-            "n0": NODE, "n1": NODE, "n2": NODE, "nodes": format!("Seq({NODE})"), "acks": ACKS,
-            "writes": "Int", "crashes": "Int", "losses": "Int", MESSAGES: "Seq(Str)", ACTION: "Str",
+            "n0": NODE_TYPE, "n1": NODE_TYPE, "n2": NODE_TYPE, "nodes": format!("Seq({NODE_TYPE})"),
+            "acks": ACKS_TYPE, "writes": "Int", "crashes": "Int", "losses": "Int",
+            MESSAGES_VARIABLE: "Seq(Str)", ACTION_VARIABLE: "Str",
         });
         Ok(json!({
             "#meta": {"format": "ITF", "varTypes": types, "description": format!("scope: {}; mutant: {mutant}", self.scope)},
-            "vars": Vec::from_iter(facts::NAMES.into_iter().chain([MESSAGES, ACTION])),
+            "vars": Vec::from_iter(facts::NAMES.into_iter().chain([MESSAGES_VARIABLE, ACTION_VARIABLE])),
             "states": Vec::from_iter(states.iter().zip(steps).enumerate().map(state)),
         }))
     }
@@ -70,7 +71,7 @@ impl Claimed {
         let foreign = || {
             format!(
                 "this ITF file is not from `katakv-model`, whose files name their scope in \
-                 `#meta.description` and each step in `{ACTION}`. Other ITF files cannot be opened"
+                 `#meta.description` and each step in `{ACTION_VARIABLE}`. Other ITF files cannot be opened"
             )
         };
         let description = itf["#meta"]["description"].as_str();
@@ -80,7 +81,10 @@ impl Claimed {
         let mut lines = head.replace("; mutant: ", "\nmutant: ");
         let states = itf["states"].as_array().ok_or_else(foreign)?;
         for (number, state) in states.iter().enumerate().skip(1) {
-            lines += &format!("\n{number}. {}", state[ACTION].as_str().ok_or_else(foreign)?);
+            lines += &format!(
+                "\n{number}. {}",
+                state[ACTION_VARIABLE].as_str().ok_or_else(foreign)?
+            );
         }
         let traces =
             text::parse(&lines).map_err(|unreadable| format!("in this ITF file: {}", unreadable.why))?;

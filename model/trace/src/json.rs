@@ -1,6 +1,6 @@
 //! Traces as JSON. Messages have gained fields over the releases, which an older file lacks.
 
-use crate::{Claim, Claimed, Trace, releases};
+use crate::{Claim, Claimed, Trace, release_adapters};
 use katakv_core::Correct;
 use katakv_model_actors::{Cluster, scopes};
 use katakv_model_mutants::{Mutant, RELEASED};
@@ -12,7 +12,7 @@ impl Trace {
     /// Reads a trace. A step that lacks some fields stands for the enabled action that matches its other
     /// fields.
     pub fn from_json(json: &Value) -> Result<Trace, serde_json::Error> {
-        Trace::deserialize(json).or_else(|error| complete(json).ok_or(error))
+        Trace::deserialize(json).or_else(|error| complete_steps(json).ok_or(error))
     }
 }
 
@@ -43,7 +43,7 @@ pub(crate) fn assign_release_mutants(mut traces: Vec<Claimed>) -> Vec<Claimed> {
             let scope =
                 scopes::find(&trace.scope).filter(|it| it.limits.recall_attempts > 0 || it.moves > 0)?;
             let clusters = |rules, has_mutant| {
-                releases(has_mutant)
+                release_adapters(has_mutant)
                     .iter()
                     .map(move |of| of(Cluster::new(scope, rules)))
             };
@@ -62,13 +62,13 @@ pub(crate) fn assign_release_mutants(mut traces: Vec<Claimed>) -> Vec<Claimed> {
     traces
 }
 
-fn complete(json: &Value) -> Option<Trace> {
+fn complete_steps(json: &Value) -> Option<Trace> {
     let empty = Trace::new(json["scope"].as_str()?, json["mutant"].as_str(), Vec::new());
-    let mut releases = releases(empty.mutant.is_some()).iter();
-    releases.find_map(|of| complete_in(&of(empty.cluster().ok()?), empty.clone(), json))
+    let mut releases = release_adapters(empty.mutant.is_some()).iter();
+    releases.find_map(|of| complete_steps_in_cluster(&of(empty.cluster().ok()?), empty.clone(), json))
 }
 
-fn complete_in(cluster: &Cluster, mut trace: Trace, json: &Value) -> Option<Trace> {
+fn complete_steps_in_cluster(cluster: &Cluster, mut trace: Trace, json: &Value) -> Option<Trace> {
     let mut state = cluster.initial();
     for step in json["steps"].as_array()? {
         let mut enabled = Vec::new();

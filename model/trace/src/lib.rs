@@ -101,7 +101,7 @@ impl Trace {
             Some(mutant) => Cluster::new(scope, mutant.rules),
             None => Cluster::new(scope, &Correct),
         };
-        let releases = releases(mutant.is_some());
+        let releases = release_adapters(mutant.is_some());
         let is_possible =
             |of: &&fn(Cluster) -> Cluster| self.steps.is_empty() || self.replay(&of(today())).is_ok();
         let cluster = releases
@@ -136,14 +136,15 @@ impl Trace {
         let states = self.replay(cluster)?;
         let last = states.last().expect("there is the initial state");
         let mut reasons = properties::reasons(cluster, last, properties::violated(cluster, last));
-        if let (Some(reason), Some(beyond)) = (reasons.last_mut(), self.beyond(cluster, &states)) {
+        if let (Some(reason), Some(beyond)) = (reasons.last_mut(), self.fault_model_remark(cluster, &states))
+        {
             *reason += &format!(" {beyond}");
         }
         Ok(reasons)
     }
 
     /// A sentence about the first step that is outside the fault model, if there is one.
-    fn beyond(&self, cluster: &Cluster, states: &[State]) -> Option<String> {
+    fn fault_model_remark(&self, cluster: &Cluster, states: &[State]) -> Option<String> {
         let mut steps = (1..).zip(self.steps.iter().zip(states));
         steps.find_map(|(number, (action, before))| {
             let assumption = match action {
@@ -178,7 +179,7 @@ impl Trace {
 
 /// The releases whose model a trace may need, the newest first. Each is a function that adapts a cluster.
 /// 0.3.0 is listed only for a trace with a mutant, because its nodes are not correct.
-fn releases(has_mutant: bool) -> &'static [fn(Cluster) -> Cluster] {
+fn release_adapters(has_mutant: bool) -> &'static [fn(Cluster) -> Cluster] {
     static NEWEST_FIRST: [fn(Cluster) -> Cluster; 5] = {
         let [today, of_0_4_0, of_0_3_0, of_0_6_0, of_0_7_0] = Cluster::RELEASES;
         [today, of_0_7_0, of_0_6_0, of_0_4_0, of_0_3_0]

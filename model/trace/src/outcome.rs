@@ -13,11 +13,11 @@ use katakv_model_process::text::{joined, listed};
 use std::sync::Arc;
 
 /// A phrase for each result, in words that follow the step's subject.
-pub(crate) fn of(cluster: &Cluster, step: &Step<'_>) -> Vec<String> {
+pub(crate) fn result_phrases(cluster: &Cluster, step: &Step<'_>) -> Vec<String> {
     match step.replica() {
         // After one failure, the model does not record whether a restart fails as well.
         Some((before, _)) if before.refused() && is_restart(step.action) => Vec::new(),
-        Some((before, after)) if is_restart(step.action) => restart(step.action, before, after),
+        Some((before, after)) if is_restart(step.action) => restart_phrases(step.action, before, after),
         // The text of the violation gives the reason.
         Some((before, after)) if after.refused() && !before.refused() => {
             let words = if after.has_panicked() {
@@ -27,8 +27,8 @@ pub(crate) fn of(cluster: &Cluster, step: &Step<'_>) -> Vec<String> {
             };
             vec![words.to_owned()]
         }
-        Some((before, after)) => at_replica(cluster, step, before, after),
-        None => at_client(step.action, step.before, &step.transition.state),
+        Some((before, after)) => replica_phrases(cluster, step, before, after),
+        None => client_phrases(step.action, step.before, &step.transition.state),
     }
 }
 
@@ -40,21 +40,21 @@ pub(crate) fn fails_to_restart(step: &Step<'_>) -> bool {
             .is_some_and(|(before, after)| after.refused() && !before.refused())
 }
 
-fn at_replica(cluster: &Cluster, step: &Step<'_>, before: &Replica, after: &Replica) -> Vec<String> {
+fn replica_phrases(cluster: &Cluster, step: &Step<'_>, before: &Replica, after: &Replica) -> Vec<String> {
     let old = before.node();
     let new = after.node();
-    let mut phrases = Vec::from_iter(report(step));
+    let mut phrases = Vec::from_iter(peer_report_phrase(step));
     if !decision::loses_quorum(step) {
-        phrases.extend(role(old, after));
+        phrases.extend(role_phrases(old, after));
     }
     phrases.extend(notable_message(step, after));
-    phrases.extend(membership(old, new));
+    phrases.extend(membership_phrase(old, new));
     if !new.is_empty_learner() {
-        phrases.extend(log(&step.transition.state, old, new));
-        phrases.extend(store(old, new));
+        phrases.extend(log_phrases(&step.transition.state, old, new));
+        phrases.extend(store_phrases(old, new));
     }
     phrases.extend(step.effects().filter_map(|effect| match effect {
-        Effect::Reply { request, reply } => Some(answer(step, *request, reply)),
+        Effect::Reply { request, reply } => Some(reply_phrase(step, *request, reply)),
         _ => None,
     }));
     for ack in &step.transition.state.history.acks {
@@ -74,7 +74,7 @@ fn at_replica(cluster: &Cluster, step: &Step<'_>, before: &Replica, after: &Repl
     phrases
 }
 
-fn restart(action: &Action, before: &Replica, after: &Replica) -> Vec<String> {
+fn restart_phrases(action: &Action, before: &Replica, after: &Replica) -> Vec<String> {
     let new = after.node();
     let kept = match action {
         Action::Crash { keep, .. } => usize::from(*keep),
@@ -123,7 +123,7 @@ fn is_vote_synced(replica: &Replica) -> bool {
     on_disk.epoch == replica.node().epoch() && on_disk.vote == replica.node().hard().vote
 }
 
-fn role(old: &MemNode, after: &Replica) -> Vec<String> {
+fn role_phrases(old: &MemNode, after: &Replica) -> Vec<String> {
     let new = after.node();
     let epoch = new.epoch().0;
     let is_new_epoch = old.epoch() != new.epoch();
@@ -159,13 +159,13 @@ fn role(old: &MemNode, after: &Replica) -> Vec<String> {
 
 /// A phrase for a message that is worth noting when it is sent, because its delivery shows too little.
 fn notable_message(step: &Step<'_>, after: &Replica) -> Option<String> {
-    decision::sent(step).find_map(|(to, message)| match message {
+    decision::sent_messages(step).find_map(|(to, message)| match message {
         Message::Dismissed { .. } => Some(format!("tells {to} that {to} was removed")),
         Message::RequestVote { .. } if !is_vote_synced(after) => {
             Some("asks for votes with no synced vote for itself".to_owned())
         }
         Message::Promised { claim, .. } | Message::PromisedAmong { claim, .. } => {
-            Some(match claimed(claim) {
+            Some(match claim_phrase(claim) {
                 Some(facts) => format!("tells {to} that {to} {facts}"),
                 None => format!("remembers no vote and no entry of {to}"),
             })
@@ -175,15 +175,15 @@ fn notable_message(step: &Step<'_>, after: &Replica) -> Option<String> {
 }
 
 /// A phrase for what a peer tells a restarted replica about that replica's earlier claims.
-fn report(step: &Step<'_>) -> Option<String> {
+fn peer_report_phrase(step: &Step<'_>) -> Option<String> {
     let (.., Message::Promised { claim, .. } | Message::PromisedAmong { claim, .. }) = step.delivered()?
     else {
         return None;
     };
-    Some(format!("is told that it {}", claimed(claim)?))
+    Some(format!("is told that it {}", claim_phrase(claim)?))
 }
 
-fn claimed(claim: &PeerClaim) -> Option<String> {
+fn claim_phrase(claim: &PeerClaim) -> Option<String> {
     let vote = claim
         .voted
         .then(|| format!("has voted in epoch {}", claim.epoch.0));
@@ -191,7 +191,7 @@ fn claimed(claim: &PeerClaim) -> Option<String> {
     Some(listed(vote.into_iter().chain(entry))).filter(|facts| !facts.is_empty())
 }
 
-fn membership(old: &MemNode, new: &MemNode) -> Option<String> {
+fn membership_phrase(old: &MemNode, new: &MemNode) -> Option<String> {
     let has_checked_rollback = old.checks_rollback() && !new.checks_rollback();
     let words = match (old.membership().is_voter(), new.membership().is_voter()) {
         _ if new.is_empty_learner() && old.log().last() != EntryId::ZERO => "removes its data",
@@ -218,7 +218,7 @@ fn agree_at(one: &impl Log, other: &impl Log, index: Index) -> bool {
     }
 }
 
-fn log(state: &State, old: &MemNode, new: &MemNode) -> Vec<String> {
+fn log_phrases(state: &State, old: &MemNode, new: &MemNode) -> Vec<String> {
     let only_in = |one: &MemNode, other: &MemNode| {
         let is_missing = |entry: &&Entry| !agree_at(one.log(), other.log(), entry.id.index);
         let missing = one.log().all().iter().filter(is_missing);
@@ -263,7 +263,7 @@ fn log(state: &State, old: &MemNode, new: &MemNode) -> Vec<String> {
     phrases
 }
 
-fn store(old: &MemNode, new: &MemNode) -> Vec<String> {
+fn store_phrases(old: &MemNode, new: &MemNode) -> Vec<String> {
     let old = old.store();
     let new = new.store();
     let changed = new
@@ -281,7 +281,7 @@ fn store(old: &MemNode, new: &MemNode) -> Vec<String> {
     phrases
 }
 
-fn answer(step: &Step<'_>, request: RequestId, reply: &Reply) -> String {
+fn reply_phrase(step: &Step<'_>, request: RequestId, reply: &Reply) -> String {
     let state = &step.transition.state;
     let asks_for_level = matches!(step.transition.input.as_deref(), Some(Input::Requests(requests))
         if requests.iter().any(|it| it.id == request && matches!(it.body, RequestBody::AwaitLevel { .. })));
@@ -301,7 +301,7 @@ fn answer(step: &Step<'_>, request: RequestId, reply: &Reply) -> String {
     }
 }
 
-fn at_client(action: &Action, before: &State, after: &State) -> Vec<String> {
+fn client_phrases(action: &Action, before: &State, after: &State) -> Vec<String> {
     let mut phrases = Vec::new();
     for (old, new) in before.clients().zip(after.clients()) {
         if new.seen != old.seen {

@@ -10,7 +10,7 @@ type HasResult = fn(&Replica, &[Effect]) -> bool;
 
 /// For each usual result: the ending of the action's text that names it, the ending for a mere attempt, and a
 /// test for whether a step has the result.
-const RESULTS: [(&str, &str, HasResult); 8] = [
+const USUAL_RESULTS: [(&str, &str, HasResult); 8] = [
     ("and restarts", "and tries to restart", |it, _| !it.refused()),
     ("its log compacted", "it tries to compact its log", |it, _| {
         !it.refused()
@@ -41,15 +41,15 @@ fn sends(effects: &[Effect], is_it: fn(&Message) -> bool) -> bool {
         .any(|effect| matches!(effect, Effect::Send { message, .. } if is_it(message)))
 }
 
-pub(crate) fn event(step: &Step<'_>) -> String {
-    corrected(step.action.describe(step.before), step)
+pub(crate) fn step_sentence(step: &Step<'_>) -> String {
+    corrected_sentence(step.action.describe(step.before), step)
 }
 
 /// The sentence of a step as a list abbreviates it, without details such as the record that is synced.
 pub fn short_text(cluster: &Cluster, before: &State, action: &Action) -> String {
     let usual = action.to_string();
-    match &attempt(&usual).and_then(|_| cluster.perform(before, action)) {
-        Some(transition) => corrected(
+    match &attempt_wording(&usual).and_then(|_| cluster.perform(before, action)) {
+        Some(transition) => corrected_sentence(
             usual,
             &Step {
                 before,
@@ -61,8 +61,8 @@ pub fn short_text(cluster: &Cluster, before: &State, action: &Action) -> String 
     }
 }
 
-fn corrected(usual: String, step: &Step<'_>) -> String {
-    match (attempt(&usual), step.replica()) {
+fn corrected_sentence(usual: String, step: &Step<'_>) -> String {
+    match (attempt_wording(&usual), step.replica()) {
         (Some((words, has_result)), Some((_, after))) if !has_result(after, &step.transition.effects) => {
             words
         }
@@ -71,14 +71,14 @@ fn corrected(usual: String, step: &Step<'_>) -> String {
 }
 
 /// Every sentence that is read as `action`: in full, as the Explorer abbreviates it, and as an attempt.
-pub(crate) fn readings(action: &Action, before: &State) -> Vec<String> {
+pub(crate) fn accepted_sentences(action: &Action, before: &State) -> Vec<String> {
     let mut texts = vec![action.describe(before), action.to_string()];
-    texts.extend(attempt(&texts[0]).map(|(words, _)| words));
+    texts.extend(attempt_wording(&texts[0]).map(|(words, _)| words));
     texts
 }
 
-fn attempt(sentence: &str) -> Option<(String, HasResult)> {
-    RESULTS.into_iter().find_map(|(result, words, has_result)| {
+fn attempt_wording(sentence: &str) -> Option<(String, HasResult)> {
+    USUAL_RESULTS.into_iter().find_map(|(result, words, has_result)| {
         Some((sentence.strip_suffix(result)?.to_owned() + words, has_result))
     })
 }
