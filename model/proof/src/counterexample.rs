@@ -4,7 +4,7 @@
 //! z3 is asked for three nodes with majority quorums, and for as few entries as possible. The state need not
 //! be reachable. `katakv-model mutants` gives paths from the initial state.
 
-use super::smt::{NODES, When, Writer, tuples};
+use super::smt::{NODES, When, Writer, cartesian_product};
 use super::syntax::{Formula, Kind, Sort, Symbol, Variable};
 use super::z3::{self, ProofError};
 use serde::Serialize;
@@ -70,7 +70,7 @@ impl Model<'_> {
                 .replace("Quorum", "all but n");
         }
         let all = self.writer.values(sort);
-        let ids = Vec::from_iter(all.iter().map(|each| self.id(each)));
+        let ids = Vec::from_iter(all.iter().map(|each| self.entry_id_text(each)));
         let place = all.iter().position(|each| *each == value).unwrap_or(0);
         // Add primes to tell apart entries with the same epoch and index. Such entries may exist, as long as
         // only one is proposed.
@@ -78,12 +78,12 @@ impl Model<'_> {
         ids[place].clone() + &"'".repeat(twins)
     }
 
-    fn id(&mut self, entry: &str) -> String {
+    fn entry_id_text(&mut self, entry: &str) -> String {
         let epoch = self.name(&format!("(the_epoch {entry})"), Sort::Epoch);
         format!("{epoch}:{}", self.ancestors(entry).len())
     }
 
-    fn log(&mut self, last: &str) -> String {
+    fn log_text(&mut self, last: &str) -> String {
         let mut entries = self.ancestors(last);
         entries.sort_by_cached_key(|entry| self.ancestors(entry).len());
         entries.push(last.to_owned());
@@ -91,12 +91,12 @@ impl Model<'_> {
         format!("[{}]", names[1..].join(" "))
     }
 
-    fn nodes(&mut self, when: When) -> Vec<(&'static str, [String; 3])> {
+    fn node_fields(&mut self, when: When) -> Vec<(&'static str, [String; 3])> {
         let writer = self.writer;
         let symbols = writer.protocol.symbols.iter().enumerate();
         let row = |(place, field): (usize, &Symbol)| {
             let cell = |node: &str| match (writer.apply(place, vec![node.to_owned()], when), field.sort) {
-                (last, Sort::Entry) => self.log(&last),
+                (last, Sort::Entry) => self.log_text(&last),
                 (value, sort) => self.name(&value, sort),
             };
             (field.name, NODES.map(cell))
@@ -114,7 +114,7 @@ impl Model<'_> {
             if symbol.sort != Sort::Bool || !matches!(symbol.kind, Kind::Local | Kind::Fact | Kind::Ghost) {
                 continue;
             }
-            let mut tuples = tuples(symbol.arguments.iter().map(|sort| writer.values(*sort)));
+            let mut tuples = cartesian_product(symbol.arguments.iter().map(|sort| writer.values(*sort)));
             tuples.retain(|tuple| tuple.iter().all(|each| each != "nobody"));
             tuples.retain(|tuple| self.value(&writer.apply(place, tuple.clone(), When::Before)) != "false");
             let mut texts = Vec::from_iter(tuples.iter().map(|tuple| {
@@ -132,25 +132,29 @@ impl Model<'_> {
 
     /// The values of `variables`, as in `x = e1:2, c = n1`. The names of their constants in z3 begin with
     /// `prefix`.
-    fn assigned(&mut self, variables: &[Variable], prefix: &str) -> String {
+    fn assignments_text(&mut self, variables: &[Variable], prefix: &str) -> String {
         let one = |Variable { letter, sort }: &Variable| {
             format!("{letter} = {}", self.name(&format!("{prefix}{letter}"), *sort))
         };
         Vec::from_iter(variables.iter().map(one)).join(", ")
     }
 
-    fn read(&mut self, invariant: &Formula, about: &str) -> Counterexample {
+    fn read_counterexample(&mut self, invariant: &Formula, about: &str) -> Counterexample {
         let action = match self.writer.action() {
-            Some(action) => format!("{}({})", action.name, self.assigned(&action.parameters, "$")),
+            Some(action) => format!(
+                "{}({})",
+                action.name,
+                self.assignments_text(&action.parameters, "$")
+            ),
             None => self.writer.name().to_owned(),
         };
         let name = invariant.name;
         let text = &invariant.text;
-        let values = self.assigned(&invariant.free, "");
+        let values = self.assignments_text(&invariant.free, "");
         Counterexample {
             about: about.to_owned(),
-            before: self.nodes(When::Before),
-            after: self.nodes(When::After),
+            before: self.node_fields(When::Before),
+            after: self.node_fields(When::After),
             facts: self.facts(),
             action,
             invariant: name,
@@ -163,14 +167,14 @@ impl Counterexample {
     /// Finds the smallest counterexample that breaks a promise. If one action cannot do that, finds the
     /// smallest that breaks an invariant.
     pub(super) fn find(writer: Writer<'_>, about: &str) -> Result<Option<Counterexample>, ProofError> {
-        let small = || (1..=ENTRIES_MAX).map(|entries| writer.small(entries));
+        let small = || (1..=ENTRIES_MAX).map(|entries| writer.in_small_world(entries));
         let promises = small()
             .take(ENTRIES_FOR_PROMISES)
-            .map(|writer| (writer, writer.touched(&writer.protocol.promises)));
+            .map(|writer| (writer, writer.affected_formulas(&writer.protocol.promises)));
         for (writer, goals) in promises.chain(small().map(|writer| (writer, writer.goals()))) {
             let assumptions = writer.assumptions();
-            let violations = Vec::from_iter(goals.iter().map(|goal| writer.violation(goal)));
-            let Some(place) = z3::are_possible(&assumptions, &violations)?
+            let violations = Vec::from_iter(goals.iter().map(|goal| writer.assert_violation(goal)));
+            let Some(place) = z3::are_satisfiable(&assumptions, &violations)?
                 .into_iter()
                 .position(|is_violated| is_violated)
             else {
@@ -180,7 +184,7 @@ impl Counterexample {
                 writer,
                 values: HashMap::new(),
             };
-            model.read(goals[place], about);
+            model.read_counterexample(goals[place], about);
             let mut terms = Vec::from_iter(model.values.drain().map(|(term, _)| term));
             terms.sort();
             let asked = String::from_iter(terms.iter().map(|term| format!("(eval {term} :completion true)")));
@@ -193,7 +197,7 @@ impl Counterexample {
             model
                 .values
                 .extend(terms.into_iter().zip(lines.into_iter().skip(1)));
-            return Ok(Some(model.read(goals[place], about)));
+            return Ok(Some(model.read_counterexample(goals[place], about)));
         }
         Ok(None)
     }

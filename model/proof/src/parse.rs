@@ -76,20 +76,20 @@ impl Parser {
             "fact" => self.declare(Kind::Fact)?,
             "ghost" => self.declare(Kind::Ghost)?,
             "action" | "client" => self.begin_action(keyword == "client")?,
-            "let" => self.name()?,
-            "layer" => self.layers = self.words(),
+            "let" => self.parse_let()?,
+            "layer" => self.layers = self.take_remaining_words(),
             "by" => {
-                let layers = self.words();
-                self.action()?
+                let layers = self.take_remaining_words();
+                self.current_action()?
                     .lemmas
                     .last_mut()
                     .context("it follows no `hence`")?
                     .layers = layers;
             }
             "need" | "hence" => {
-                let parameters = Vec::from_iter(self.action()?.constants());
+                let parameters = Vec::from_iter(self.current_action()?.constants());
                 let formula = self.formula(name, text, &parameters)?;
-                let Action { needs, lemmas, .. } = self.action()?;
+                let Action { needs, lemmas, .. } = self.current_action()?;
                 if keyword == "need" { needs } else { lemmas }.push(formula);
             }
             "axiom" | "initially" | "promise" | "invariant" => {
@@ -118,26 +118,26 @@ impl Parser {
         self.tokens.pop_front().context("the line ends too early")
     }
 
-    fn words(&mut self) -> Vec<&'static str> {
+    fn take_remaining_words(&mut self) -> Vec<&'static str> {
         self.tokens
             .drain(..)
             .filter(|token| ![":", ","].contains(token))
             .collect()
     }
 
-    fn takes(&mut self, token: &str) -> bool {
+    fn consume_if(&mut self, token: &str) -> bool {
         self.tokens.pop_front_if(|next| *next == token).is_some()
     }
 
     fn expect(&mut self, token: &str) -> Result<()> {
-        ensure!(self.takes(token), "`{token}` is missing");
+        ensure!(self.consume_if(token), "`{token}` is missing");
         Ok(())
     }
 
     /// Parses a list of items in parentheses. Returns an empty list if no parenthesis follows.
     fn list<T>(&mut self, item: fn(&mut Parser) -> Result<T>) -> Result<Vec<T>> {
         let mut items = Vec::new();
-        while self.takes(if items.is_empty() { "(" } else { "," }) {
+        while self.consume_if(if items.is_empty() { "(" } else { "," }) {
             items.push(item(self)?);
         }
         if !items.is_empty() {
@@ -172,7 +172,11 @@ impl Parser {
         let name = self.next()?;
         let is_field = owner.is_some();
         let arguments = owner.map_or_else(|| self.list(Parser::sort), |owner| Ok(vec![owner]))?;
-        let sort = if self.takes(":") { self.sort()? } else { Sort::Bool };
+        let sort = if self.consume_if(":") {
+            self.sort()?
+        } else {
+            Sort::Bool
+        };
         ensure!(
             is_field || arguments.iter().all(|argument| *argument < sort),
             "`{name}` does not lead to a later sort, so z3 might not decide. Make it a field"
@@ -203,15 +207,18 @@ impl Parser {
     }
 
     /// Parses a `let`. Its equation always has a solution, so the refinement check can ignore it.
-    fn name(&mut self) -> Result<()> {
+    fn parse_let(&mut self) -> Result<()> {
         let variable = self.atom()?.variable().context("a name is a variable")?;
         self.expect("=")?;
         let value = self.atom()?;
-        let action = self.action()?;
+        let action = self.current_action()?;
         let mut above = action.needs.iter().chain(&action.lemmas);
         let is_new = action.constants().all(|constant| constant != variable)
             && above.all(|formula| !formula.free.contains(&variable));
-        let is_known = value.parts().iter().all(|part| action.pattern(part).is_none());
+        let is_known = value
+            .subterms()
+            .iter()
+            .all(|part| action.wildcard_variable(part).is_none());
         ensure!(
             is_new && is_known && action.updates.is_empty(),
             "`let` gives a new name to a known value, before any change"
@@ -221,7 +228,7 @@ impl Parser {
         Ok(())
     }
 
-    fn action(&mut self) -> Result<&mut Action> {
+    fn current_action(&mut self) -> Result<&mut Action> {
         self.protocol
             .actions
             .last_mut()
@@ -236,13 +243,13 @@ impl Parser {
             true => Term::Bool(true),
             false => self.expect(":=").and_then(|()| self.atom())?,
         };
-        let condition = if self.takes("if") {
+        let condition = if self.consume_if("if") {
             self.implication()?
         } else {
             Term::Bool(true)
         };
         let kind = self.protocol.symbols[symbol].kind;
-        let action = self.action()?;
+        let action = self.current_action()?;
         let is_allowed = match kind {
             Kind::Ghost => true,
             _ if action.is_of_client => false,
@@ -268,7 +275,7 @@ impl Parser {
 
     fn formula(&mut self, name: &'static str, text: String, parameters: &[Variable]) -> Result<Formula> {
         let term = self.implication()?;
-        let variables: BTreeSet<Variable> = term.parts().into_iter().filter_map(Term::variable).collect();
+        let variables: BTreeSet<Variable> = term.subterms().into_iter().filter_map(Term::variable).collect();
         let free = variables
             .into_iter()
             .filter(|variable| !parameters.contains(variable))
@@ -283,29 +290,30 @@ impl Parser {
     }
 
     fn implication(&mut self) -> Result<Term> {
-        let conjunction = |parser: &mut Parser| parser.chain("and", Operator::And, Parser::comparison);
-        let left = self.chain("or", Operator::Or, conjunction)?;
-        Ok(match self.takes("->") {
+        let conjunction =
+            |parser: &mut Parser| parser.operator_chain("and", Operator::And, Parser::comparison);
+        let left = self.operator_chain("or", Operator::Or, conjunction)?;
+        Ok(match self.consume_if("->") {
             true => binary(Operator::Or, not(left), self.implication()?),
             false => left,
         })
     }
 
-    fn chain(
+    fn operator_chain(
         &mut self,
         word: &str,
         operator: Operator,
         part: fn(&mut Parser) -> Result<Term>,
     ) -> Result<Term> {
         let mut term = part(self)?;
-        while self.takes(word) {
+        while self.consume_if(word) {
             term = binary(operator, term, part(self)?);
         }
         Ok(term)
     }
 
     fn comparison(&mut self) -> Result<Term> {
-        if self.takes("not") {
+        if self.consume_if("not") {
             return Ok(not(self.comparison()?));
         }
         let left = self.atom()?;
@@ -340,7 +348,7 @@ impl Parser {
         let owner = self.variables.get(name).copied().map(Term::Variable);
         let is_field = owner.is_some();
         let arguments = match owner {
-            Some(owner) if self.takes(".") => {
+            Some(owner) if self.consume_if(".") => {
                 name = self.next()?;
                 vec![owner]
             }

@@ -11,10 +11,10 @@ use std::fmt;
 use std::time::Instant;
 
 /// The number of entries in the small world of three nodes in which each action must be possible.
-const ENTRIES: usize = 3;
+const SMALL_WORLD_ENTRIES: usize = 3;
 
 /// The name of the obligation that some state allows an action.
-const POSSIBLE: &str = "it is possible";
+const POSSIBILITY_OBLIGATION: &str = "it is possible";
 
 /// The result for one action, for the first state, or for the promises.
 #[derive(Debug, Serialize)]
@@ -59,7 +59,7 @@ impl Obligations {
     }
 
     fn is_impossible(&self) -> bool {
-        !self.is_possible && !self.undecided.contains(&POSSIBLE)
+        !self.is_possible && !self.undecided.contains(&POSSIBILITY_OBLIGATION)
     }
 }
 
@@ -184,7 +184,7 @@ impl WrongProtocol {
     }
 }
 
-fn writers(protocol: &Protocol) -> Vec<Writer<'_>> {
+fn case_writers(protocol: &Protocol) -> Vec<Writer<'_>> {
     let actions = protocol.actions.iter().map(Case::Action);
     let cases = [Case::Start].into_iter().chain(actions).chain([Case::Promises]);
     Vec::from_iter(cases.map(|case| Writer {
@@ -196,15 +196,18 @@ fn writers(protocol: &Protocol) -> Vec<Writer<'_>> {
 
 /// The number of cases that [`prove`] works through, which is the total for its progress.
 pub fn cases() -> usize {
-    writers(&PROTOCOL).len()
+    case_writers(&PROTOCOL).len()
 }
 
 /// Every obligation of the proof, for any solver that reads SMT-LIB.
 pub fn script() -> String {
-    writers(&PROTOCOL).into_iter().flat_map(questions).collect()
+    case_writers(&PROTOCOL)
+        .into_iter()
+        .flat_map(case_queries)
+        .collect()
 }
 
-fn questions(writer: Writer<'_>) -> Vec<String> {
+fn case_queries(writer: Writer<'_>) -> Vec<String> {
     let ask = |goal: &Formula| {
         let action = writer.name();
         let name = goal.name;
@@ -225,10 +228,10 @@ fn prove_protocol(
     progress: impl Fn(usize) + Sync,
 ) -> Result<Proof, ProofError> {
     let started = Instant::now();
-    let writers = writers(protocol);
+    let writers = case_writers(protocol);
     let results = side_by_side(&writers, threads, |place, writer| {
         progress(place);
-        Some(obligations(*writer))
+        Some(check_obligations(*writer))
     });
     let obligations: Vec<Obligations> = results.into_iter().collect::<Result<_, _>>()?;
     let open = writers.iter().zip(&obligations).find_map(|(writer, each)| {
@@ -247,11 +250,14 @@ fn prove_protocol(
     })
 }
 
-fn obligations(writer: Writer<'_>) -> Result<Obligations, ProofError> {
+fn check_obligations(writer: Writer<'_>) -> Result<Obligations, ProofError> {
     let invariants = writer.goals();
-    let small = format!("{}\n(check-sat)\n", writer.small(ENTRIES).assumptions());
+    let small = format!(
+        "{}\n(check-sat)\n",
+        writer.in_small_world(SMALL_WORLD_ENTRIES).assumptions()
+    );
     let is_possible = z3::decide(&[small])?[0];
-    let violated = z3::decide(&questions(writer))?;
+    let violated = z3::decide(&case_queries(writer))?;
     let named = |is_wanted: fn(Option<bool>) -> bool| {
         let wanted = invariants
             .iter()
@@ -261,7 +267,7 @@ fn obligations(writer: Writer<'_>) -> Result<Obligations, ProofError> {
     };
     let open = named(|answer| answer != Some(false));
     let mut undecided = named(|answer| answer.is_none());
-    undecided.extend(is_possible.is_none().then_some(POSSIBLE));
+    undecided.extend(is_possible.is_none().then_some(POSSIBILITY_OBLIGATION));
     Ok(Obligations {
         has_moves: true,
         action: writer.name(),

@@ -49,7 +49,7 @@ fn call(function: &str, arguments: &[String]) -> String {
 pub(super) const NODES: [&str; 3] = ["n0", "n1", "n2"];
 
 /// The Cartesian product of `lists`.
-pub(super) fn tuples(lists: impl Iterator<Item = Vec<String>>) -> Vec<Vec<String>> {
+pub(super) fn cartesian_product(lists: impl Iterator<Item = Vec<String>>) -> Vec<Vec<String>> {
     lists.fold(vec![Vec::new()], |tuples, list| {
         let longer = |tuple: Vec<String>| {
             list.iter()
@@ -81,7 +81,7 @@ impl<'a> Writer<'a> {
     }
 
     /// This writer for a small world with `entries` entries.
-    pub(super) fn small(self, entries: usize) -> Writer<'a> {
+    pub(super) fn in_small_world(self, entries: usize) -> Writer<'a> {
         Writer {
             entries: Some(entries),
             ..self
@@ -114,7 +114,7 @@ impl<'a> Writer<'a> {
 
     /// Those of `formulas` that mention a symbol which the action changes. The action cannot affect the
     /// others.
-    pub(super) fn touched(self, formulas: &'a [Formula]) -> Vec<&'a Formula> {
+    pub(super) fn affected_formulas(self, formulas: &'a [Formula]) -> Vec<&'a Formula> {
         let changes =
             |goal: &&Formula| self.term(&goal.term, When::After) != self.term(&goal.term, When::Before);
         formulas.iter().filter(changes).collect()
@@ -127,7 +127,7 @@ impl<'a> Writer<'a> {
             Case::Action(_) => self
                 .lemmas()
                 .iter()
-                .chain(self.touched(&self.protocol.invariants))
+                .chain(self.affected_formulas(&self.protocol.invariants))
                 .collect(),
             Case::Promises => self.protocol.promises.iter().collect(),
         }
@@ -142,7 +142,11 @@ impl<'a> Writer<'a> {
                     .first()
                     .is_none_or(|layer| goal.layers.contains(layer))
         };
-        format!("{}\n{}", self.assumptions_with(is_used), self.violation(goal))
+        format!(
+            "{}\n{}",
+            self.assumptions_with(is_used),
+            self.assert_violation(goal)
+        )
     }
 
     pub(super) fn assumptions(self) -> String {
@@ -182,7 +186,9 @@ impl<'a> Writer<'a> {
         );
         if let Some(action) = self.action() {
             let parameters = action.constants();
-            lines.extend(parameters.map(|each| self.constant(&format!("${}", each.letter), each.sort)));
+            lines.extend(
+                parameters.map(|each| self.declare_constant(&format!("${}", each.letter), each.sort)),
+            );
             let equations = action
                 .names
                 .iter()
@@ -191,13 +197,13 @@ impl<'a> Writer<'a> {
             lines.extend(action.needs.iter().map(|need| self.assume(need, When::InAction)));
             lines.extend(action.updates.iter().map(|update| self.update(action, update)));
         }
-        lines.extend(self.entries.map(|_| self.three_nodes()));
+        lines.extend(self.entries.map(|_| self.small_world_assertions()));
         lines.join("\n")
     }
 
     /// Asserts the shape of the small world. Each quorum lacks one node, the first node acts, and epochs and
     /// rounds are ordered by their numbers.
-    fn three_nodes(self) -> String {
+    fn small_world_assertions(self) -> String {
         let mut facts = vec!["(= the_nobody nobody)".to_owned()];
         facts.extend(
             self.action()
@@ -220,7 +226,7 @@ impl<'a> Writer<'a> {
 
     /// Asserts that `goal` is false afterwards, for some values of its variables. Each variable becomes a
     /// constant with the same name.
-    pub(super) fn violation(self, goal: &Formula) -> String {
+    pub(super) fn assert_violation(self, goal: &Formula) -> String {
         let (known, when) = match self.lemmas().iter().position(|lemma| std::ptr::eq(lemma, goal)) {
             Some(place) => (&self.lemmas()[..place], When::InAction),
             None => (self.lemmas(), When::After),
@@ -229,7 +235,7 @@ impl<'a> Writer<'a> {
         let constants = goal
             .free
             .iter()
-            .map(|each| self.constant(&each.letter.to_string(), each.sort));
+            .map(|each| self.declare_constant(&each.letter.to_string(), each.sort));
         // Assert the invariant for these constants explicitly. It is assumed for all values before the
         // action, but most proofs need just this instance, and a solver may take long to try it.
         let is_assumed =
@@ -244,7 +250,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Declares a constant, and one for each of its fields.
-    fn constant(self, constant: &str, sort: Sort) -> String {
+    fn declare_constant(self, constant: &str, sort: Sort) -> String {
         let symbols = self.protocol.symbols.iter();
         let fields = symbols
             .filter(|symbol| self.is_relation(symbol) && symbol.arguments == [sort])
@@ -264,7 +270,7 @@ impl<'a> Writer<'a> {
 
     fn assume(self, formula: &Formula, when: When) -> String {
         let clause = |clause: Term| {
-            let is_in_it = |free: &Variable| clause.parts().contains(&&Term::Variable(*free));
+            let is_in_it = |free: &Variable| clause.subterms().contains(&&Term::Variable(*free));
             let free = Vec::from_iter(formula.free.iter().copied().filter(is_in_it));
             format!("(assert {})", self.for_all(&free, &clause, when))
         };
@@ -284,7 +290,7 @@ impl<'a> Writer<'a> {
                         .map(|value| format!("({} {value})", each.letter)),
                 )
             };
-            let instances = tuples(free.iter().map(bindings)).into_iter();
+            let instances = cartesian_product(free.iter().map(bindings)).into_iter();
             return call(
                 "and",
                 &Vec::from_iter(instances.map(|bound| format!("(let ({}) {text})", bound.concat()))),
@@ -295,7 +301,7 @@ impl<'a> Writer<'a> {
             .map(|each| format!("({} {:?})", each.letter, each.sort))
             .collect();
         let mut premises = BTreeSet::from(["true".to_owned()]);
-        for part in term.parts() {
+        for part in term.subterms() {
             if let Term::Apply(symbol, arguments) = part
                 && let field = &self.protocol.symbols[*symbol]
                 && self.is_relation(field)
@@ -319,7 +325,7 @@ impl<'a> Writer<'a> {
         let mut parameters = String::new();
         let mut conditions = vec![self.term(&update.condition, When::InAction)];
         for (place, (argument, sort)) in update.arguments.iter().zip(&symbol.arguments).enumerate() {
-            let parameter = match action.pattern(argument) {
+            let parameter = match action.wildcard_variable(argument) {
                 Some(pattern) => pattern.letter.to_string(),
                 None => {
                     conditions.push(format!("(= at{place} {})", self.term(argument, When::InAction)));

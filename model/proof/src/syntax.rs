@@ -91,7 +91,7 @@ pub(super) enum Term {
 
 impl Term {
     /// This term and all its subterms.
-    pub(super) fn parts(&self) -> Vec<&Term> {
+    pub(super) fn subterms(&self) -> Vec<&Term> {
         let inner: &[Term] = match self {
             Term::Bool(_) | Term::Variable(_) => &[],
             Term::Apply(_, arguments) => arguments,
@@ -100,7 +100,7 @@ impl Term {
         };
         [self]
             .into_iter()
-            .chain(inner.iter().flat_map(Term::parts))
+            .chain(inner.iter().flat_map(Term::subterms))
             .collect()
     }
 
@@ -169,7 +169,7 @@ impl Action {
     }
 
     /// Returns the variable if `argument`, of an update, is one that stands for every value.
-    pub(super) fn pattern(&self, argument: &Term) -> Option<Variable> {
+    pub(super) fn wildcard_variable(&self, argument: &Term) -> Option<Variable> {
         argument
             .variable()
             .filter(|variable| self.constants().all(|constant| constant != *variable))

@@ -42,10 +42,10 @@ pub(super) fn version() -> String {
 
 /// What z3 prints for a script, line by line.
 pub(super) fn run(script: &str) -> Result<Vec<String>, ProofError> {
-    run_with(&[], script)
+    run_with_options(&[], script)
 }
 
-fn run_with(options: &[&str], script: &str) -> Result<Vec<String>, ProofError> {
+fn run_with_options(options: &[&str], script: &str) -> Result<Vec<String>, ProofError> {
     let failed = |error: io::Error| match error.kind() {
         io::ErrorKind::NotFound => ProofError::NoZ3,
         _ => ProofError::Failed(error.to_string()),
@@ -73,12 +73,12 @@ fn run_with(options: &[&str], script: &str) -> Result<Vec<String>, ProofError> {
 }
 
 /// Whether each of `questions` is satisfiable together with `assumptions`, which z3 reads only once.
-pub(super) fn are_possible(assumptions: &str, questions: &[String]) -> Result<Vec<bool>, ProofError> {
+pub(super) fn are_satisfiable(assumptions: &str, questions: &[String]) -> Result<Vec<bool>, ProofError> {
     let asked = questions
         .iter()
         .map(|question| format!("(push)\n{question}\n(check-sat)\n(pop)\n"));
     let script = format!("{assumptions}\n{}", String::from_iter(asked));
-    let answers = answers(&[], &script, questions.len())?.into_iter();
+    let answers = run_queries(&[], &script, questions.len())?.into_iter();
     let known = answers.collect::<Option<_>>();
     known.ok_or_else(|| ProofError::Undecided(version()))
 }
@@ -86,27 +86,27 @@ pub(super) fn are_possible(assumptions: &str, questions: &[String]) -> Result<Ve
 /// Whether each of `questions`, which are whole scripts, is satisfiable. An answer is `None` if z3 cannot
 /// decide it, with or without pattern matching.
 pub(super) fn decide(questions: &[String]) -> Result<Vec<Option<bool>>, ProofError> {
-    let mut all = answers(&[], &questions.concat(), questions.len())?;
+    let mut all = run_queries(&[], &questions.concat(), questions.len())?;
     for (answer, question) in all
         .iter_mut()
         .zip(questions)
         .filter(|(answer, _)| answer.is_none())
     {
-        *answer = answers(&[WITHOUT_PATTERNS], question, 1)?[0];
+        *answer = run_queries(&[WITHOUT_PATTERNS], question, 1)?[0];
     }
     Ok(all)
 }
 
 /// Runs a script with `questions` queries, and returns z3's answers. Any output but `sat`, `unsat` or
 /// `unknown` is an error: once z3 has misread a query, its answers would be about something else.
-fn answers(options: &[&str], script: &str, questions: usize) -> Result<Vec<Option<bool>>, ProofError> {
+fn run_queries(options: &[&str], script: &str, questions: usize) -> Result<Vec<Option<bool>>, ProofError> {
     let answer = |line: String| match line.as_str() {
         "sat" => Ok(Some(true)),
         "unsat" => Ok(Some(false)),
         "unknown" => Ok(None),
         _ => Err(ProofError::Failed(format!("it has answered `{line}`"))),
     };
-    let lines = run_with(options, script)?;
+    let lines = run_with_options(options, script)?;
     let answers: Vec<_> = lines.into_iter().map(answer).collect::<Result<_, _>>()?;
     match answers.len() == questions {
         true => Ok(answers),

@@ -1,14 +1,14 @@
 //! Maps a step of the code to actions of the abstract protocol. This file only proposes the actions, and the
 //! protocol's conditions decide whether they are allowed.
 
-use super::claims::{Claims, offered_by};
+use super::claims::{Claims, offered_log};
 use super::evaluate::{Evaluator, Value};
 use super::groups::Group;
 use super::view::{Cause, View, vote};
 use super::words;
 use katakv_core::{Effect, EntryId, Index, Input, Message, NodeId};
 
-pub(super) type Followed = Result<(), String>;
+pub(super) type CheckResult = Result<(), String>;
 
 pub(super) struct Step<'a> {
     pub before: &'a View,
@@ -18,7 +18,7 @@ pub(super) struct Step<'a> {
     pub(super) node: Evaluator<'a>,
 }
 
-pub(super) fn ensure(is_true: bool, otherwise: &str) -> Followed {
+pub(super) fn ensure(is_true: bool, otherwise: &str) -> CheckResult {
     is_true.then_some(()).ok_or_else(|| otherwise.to_owned())
 }
 
@@ -51,12 +51,12 @@ impl<'a> Step<'a> {
     }
 
     /// Takes the actions of the step, and returns their names.
-    pub(super) fn follow(mut self) -> Result<Vec<&'static str>, String> {
+    pub(super) fn take_actions(mut self) -> Result<Vec<&'static str>, String> {
         self.sync()?;
         match self.cause.input {
             None => self.restart()?,
             Some(_) => {
-                self.persist()?;
+                self.check_records()?;
                 self.change_epoch()?;
                 self.campaign()?;
                 self.commit()?;
@@ -69,10 +69,10 @@ impl<'a> Step<'a> {
     }
 
     pub(super) fn finish(mut self) -> Result<Vec<&'static str>, String> {
-        self.send()?;
-        self.reply()?;
-        self.keep()?;
-        Ok(self.node.taken())
+        self.check_sent_messages()?;
+        self.check_replies()?;
+        self.check_final_state()?;
+        Ok(self.node.taken_actions())
     }
 
     pub(super) fn own(&self, name: &str) -> Value {
@@ -82,12 +82,17 @@ impl<'a> Step<'a> {
 
     /// Fails unless the node knows the fact. `does` describes, for the error, what the replica does that
     /// claims the fact.
-    pub(super) fn claim(&self, does: impl std::fmt::Display, fact: &str, arguments: &[Value]) -> Followed {
+    pub(super) fn require_fact(
+        &self,
+        does: impl std::fmt::Display,
+        fact: &str,
+        arguments: &[Value],
+    ) -> CheckResult {
         match self.node.knows(fact, arguments) {
             true => Ok(()),
             false => Err(format!(
                 "{does}, and does not know that {}",
-                words::fact(fact, arguments)
+                words::describe_fact(fact, arguments)
             )),
         }
     }
@@ -100,7 +105,7 @@ impl<'a> Step<'a> {
         group: Group,
         fact: &str,
         rest: &[Value],
-        own: impl Fn(&mut Self) -> Followed,
+        own: impl Fn(&mut Self) -> CheckResult,
     ) -> Result<Value, String> {
         let known =
             |step: &Self| group.quorum(|node| step.node.knows(fact, &[&[node.into()], rest].concat()));
@@ -116,26 +121,26 @@ impl<'a> Step<'a> {
     }
 
     /// Makes the node give up its role, and the vote that it holds back until a sync.
-    pub(super) fn stop(&mut self) -> Followed {
+    pub(super) fn give_up_role(&mut self) -> CheckResult {
         self.node.take("retire", &[])?;
         self.node.take("release", &[])
     }
 
-    fn sent(&self) -> impl Iterator<Item = (NodeId, &'a Message)> + use<'a> {
+    fn sent_messages(&self) -> impl Iterator<Item = (NodeId, &'a Message)> + use<'a> {
         self.effects.iter().filter_map(|effect| match effect {
             Effect::Send { to, message } => Some((*to, message)),
             _ => None,
         })
     }
 
-    fn change_epoch(&mut self) -> Followed {
+    fn change_epoch(&mut self) -> CheckResult {
         let before = self.before;
         let after = self.after;
         let is_elected = before.votes.is_some() && after.leadership.is_some();
         let gives_up = before.leadership.is_some() && after.leadership.is_none()
             || before.votes.is_some() && after.votes.is_none() && !is_elected;
         if before.epoch != after.epoch {
-            self.stop()?;
+            self.give_up_role()?;
         } else if gives_up {
             self.node.take("retire", &[])?;
         }
@@ -148,11 +153,11 @@ impl<'a> Step<'a> {
         }
     }
 
-    fn campaign(&mut self) -> Followed {
+    fn campaign(&mut self) -> CheckResult {
         let id = Value::from(self.after.id);
         let epoch = Value::from(self.after.epoch);
         if self
-            .sent()
+            .sent_messages()
             .any(|(_, message)| matches!(message, Message::RequestVote { .. }))
         {
             self.node.take("request", &[])?;
@@ -179,7 +184,7 @@ impl<'a> Step<'a> {
         Ok(())
     }
 
-    fn change_log(&mut self) -> Followed {
+    fn change_log(&mut self) -> CheckResult {
         let old = &self.before.log;
         let new = &self.after.log;
         if old == new || self.is_removed() {
@@ -210,7 +215,7 @@ impl<'a> Step<'a> {
 
     /// Takes the action `commit` if a leader has committed more. It comes before the log changes, because a
     /// leader counts copies before it appends anything.
-    fn commit(&mut self) -> Followed {
+    fn commit(&mut self) -> CheckResult {
         let after = self.after;
         let group = self.before.group;
         let commit = after.entry(after.commit).into();
@@ -225,52 +230,52 @@ impl<'a> Step<'a> {
 
     /// Checks that the node knows every fact that its sent messages claim. `claims.rs` assumes those facts at
     /// the receiver.
-    fn send(&mut self) -> Followed {
+    fn check_sent_messages(&mut self) -> CheckResult {
         let after = self.after;
         let id = Value::from(self.after.id);
-        for (to, message) in self.sent() {
+        for (to, message) in self.sent_messages() {
             let (does, epoch) = (format_args!("sends “{message}”"), Value::from(message.epoch()));
             match message {
                 Message::RequestVote { last, .. } => {
-                    self.claim(does, "requested", &[id, epoch, (*last).into()])?
+                    self.require_fact(does, "requested", &[id, epoch, (*last).into()])?
                 }
                 Message::Vote { .. } | Message::VoteFor { .. } => {
                     let named = vote((to, message)).and_then(|(_, named)| named);
                     self.favour(to, named)?;
                     self.node.take("vote", &[to.into()])?;
                     match named {
-                        Some(log) => self.claim(does, "voted", &[id, epoch, to.into(), log.into()])?,
+                        Some(log) => self.require_fact(does, "voted", &[id, epoch, to.into(), log.into()])?,
                         None => ensure(epoch == self.own("epoch"), "votes in another epoch than it is in")?,
                     }
                 }
                 Message::Append { .. } | Message::Snapshot { .. } => {
-                    let offered = offered_by(message, &after.log)
+                    let offered = offered_log(message, &after.log)
                         .filter(|log| after.log.up_to(log.last().index) == *log);
                     let last = offered
                         .ok_or_else(|| format!("{does}, which is no part of its log"))?
                         .last();
-                    self.claim(does, "offered", &[epoch, after.log.last().into()])?;
+                    self.require_fact(does, "offered", &[epoch, after.log.last().into()])?;
                     let commit = match message {
                         Message::Append { commit, .. } => self.entry(does, *commit)?,
                         _ => last.into(),
                     };
-                    self.claim(does, "committed", &[commit])?;
-                    self.claim(does, "settled", &[epoch, commit])?;
-                    self.claim(does, "led", &[epoch, id])?;
+                    self.require_fact(does, "committed", &[commit])?;
+                    self.require_fact(does, "settled", &[epoch, commit])?;
+                    self.require_fact(does, "led", &[epoch, id])?;
                     if let Message::Snapshot { snapshot, .. } = message {
-                        self.keeps_group(&snapshot.epoch_history)?;
+                        self.check_group_kept(&snapshot.epoch_history)?;
                     }
                 }
                 Message::Appended { matched, .. } => {
                     let entry = self.entry(does, *matched)?;
                     self.node.take("acknowledge", &[entry])?;
-                    self.claim(does, "acknowledged", &[id, epoch, entry])?;
+                    self.require_fact(does, "acknowledged", &[id, epoch, entry])?;
                 }
                 // Round 0 is only a ping, so it claims nothing.
                 Message::Confirm {
                     epoch,
                     round: round @ 1..,
-                } => self.claim(does, "begun", &[Value::Round(*epoch, *round)])?,
+                } => self.require_fact(does, "begun", &[Value::Round(*epoch, *round)])?,
                 Message::Confirmed {
                     epoch,
                     round: round @ 1..,
@@ -302,7 +307,7 @@ impl<'a> Step<'a> {
 
     /// Takes the action `favour`, if needed, for a vote that the replica holds back or sends. `named` is the
     /// end of the log that the vote names, if any.
-    fn favour(&mut self, candidate: NodeId, named: Option<EntryId>) -> Followed {
+    fn favour(&mut self, candidate: NodeId, named: Option<EntryId>) -> CheckResult {
         let favoured = named.map(|log| [self.after.id.into(), log.into()]);
         let is_old = self.own("favours") == candidate.into()
             && favoured.is_none_or(|it| self.node.knows("favoured", &it));
@@ -314,12 +319,12 @@ impl<'a> Step<'a> {
         {
             self.node.take("favour", &[candidate.into(), (*last).into()])?;
         }
-        favoured.map_or(Ok(()), |it| self.claim("votes", "favoured", &it))
+        favoured.map_or(Ok(()), |it| self.require_fact("votes", "favoured", &it))
     }
 
     /// Checks the replica after the step. The node must know every fact that `claims.rs` will assume of this
     /// state, and the state must equal the result of the actions.
-    fn keep(&mut self) -> Followed {
+    fn check_final_state(&mut self) -> CheckResult {
         let after = self.after;
         let does = "goes on";
         let id = Value::from(after.id);
@@ -330,24 +335,24 @@ impl<'a> Step<'a> {
         if after.favours.is_empty() && self.own("favours") != Value::Node(None) {
             self.node.take("release", &[])?;
         }
-        self.claim("commits", "committed", &[self.entry(does, after.commit)?])?;
-        self.claim("applies", "committed", &[after.applied.into()])?;
+        self.require_fact("commits", "committed", &[self.entry(does, after.commit)?])?;
+        self.require_fact("applies", "committed", &[after.applied.into()])?;
         for voter in after.votes.iter().flatten() {
-            self.claim(
+            self.require_fact(
                 "counts a vote",
                 "voted",
                 &[(*voter).into(), epoch, id, after.log.last().into()],
             )?;
         }
         if let Some(held) = after.held {
-            self.claim(
+            self.require_fact(
                 "holds an acknowledgement",
                 "offered",
                 &[epoch, self.entry(does, held)?],
             )?;
         }
         if let Some(kept) = &after.leadership {
-            self.claim("leads", "settled", &[epoch, after.entry(after.commit).into()])?;
+            self.require_fact("leads", "settled", &[epoch, after.entry(after.commit).into()])?;
             let in_force = self.node.in_force(after.log.last());
             ensure(
                 in_force == Some(after.group),
@@ -356,10 +361,10 @@ impl<'a> Step<'a> {
             for &(peer, matched, confirmed) in &kept.followers {
                 if matched > Index::ZERO {
                     let entry = self.entry(does, matched)?;
-                    self.claim("counts a copy", "acknowledged", &[peer.into(), epoch, entry])?;
+                    self.require_fact("counts a copy", "acknowledged", &[peer.into(), epoch, entry])?;
                 }
                 if confirmed > 0 {
-                    self.claim(
+                    self.require_fact(
                         "counts a confirmation",
                         "confirmed",
                         &[peer.into(), after.round(confirmed)],
@@ -371,7 +376,7 @@ impl<'a> Step<'a> {
                 .chunk_by(|one, next| (one.1, one.2) == (next.1, next.2))
                 .map(|same| same[0])
             {
-                self.claim(
+                self.require_fact(
                     "lets a read wait",
                     "asked",
                     &[after.round(round), self.entry(does, index)?],
@@ -381,8 +386,8 @@ impl<'a> Step<'a> {
         match self.node.own().find(|(name, value)| after.own(name) != *value) {
             Some((name, value)) => Err(format!(
                 "ends in a state in which {}. After the same actions of the proved protocol, {}",
-                words::own(name, after.own(name)),
-                words::own(name, value)
+                words::describe_own_field(name, after.own(name)),
+                words::describe_own_field(name, value)
             )),
             None => Ok(()),
         }

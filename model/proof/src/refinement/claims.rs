@@ -5,7 +5,7 @@
 //! that it sends.
 
 use super::evaluate::Value;
-use super::view::{View, has};
+use super::view::{View, log_contains};
 use katakv_core::{EntryId, Epoch, EpochHistory, Index, Message, NodeId};
 
 pub(super) struct Claims<'a> {
@@ -13,14 +13,14 @@ pub(super) struct Claims<'a> {
     message: Option<(NodeId, &'a Message)>,
     /// The log of the message's leader, as far as the message and the replica's own log show it together.
     pub(super) offered: Option<EpochHistory>,
-    pub(super) record: Option<Synced>,
+    pub(super) record: Option<SyncedClaim>,
     /// An entry that has the replica's rebuild id.
     pub(super) promotion: Option<EntryId>,
 }
 
 /// What the record that is being synced claims. Each variant has the record's epoch.
 #[derive(Clone, Copy)]
-pub(super) enum Synced {
+pub(super) enum SyncedClaim {
     /// The leader of the epoch has offered the log that ends with this entry.
     Log(Epoch, EntryId),
     /// This promotion entry is settled in the epoch. If the record has a new vote, that vote is for the
@@ -30,7 +30,7 @@ pub(super) enum Synced {
 
 /// `log` up to `after`, followed by `entries`. `None` if an entry skips an index, or goes back to an earlier
 /// epoch.
-pub(super) fn continued(
+pub(super) fn extended_log(
     log: &EpochHistory,
     after: Index,
     entries: impl Iterator<Item = EntryId>,
@@ -45,10 +45,10 @@ pub(super) fn continued(
 
 /// The log that an append or a snapshot offers to a replica with `log`. `None` for other messages, and if
 /// `log` lacks the append's `prev`.
-pub(super) fn offered_by(message: &Message, log: &EpochHistory) -> Option<EpochHistory> {
+pub(super) fn offered_log(message: &Message, log: &EpochHistory) -> Option<EpochHistory> {
     match message {
-        Message::Append { prev, entries, .. } if has(log, *prev) => {
-            continued(log, prev.index, entries.iter().map(|entry| entry.id))
+        Message::Append { prev, entries, .. } if log_contains(log, *prev) => {
+            extended_log(log, prev.index, entries.iter().map(|entry| entry.id))
         }
         Message::Snapshot { snapshot, .. } => Some(snapshot.epoch_history.clone().with_group(None)),
         _ => None,
@@ -57,7 +57,7 @@ pub(super) fn offered_by(message: &Message, log: &EpochHistory) -> Option<EpochH
 
 impl<'a> Claims<'a> {
     pub(super) fn new(replica: &'a View, message: Option<(NodeId, &'a Message)>) -> Claims<'a> {
-        let offered = message.and_then(|(_, message)| offered_by(message, &replica.log));
+        let offered = message.and_then(|(_, message)| offered_log(message, &replica.log));
         Claims {
             replica,
             message,
@@ -68,28 +68,28 @@ impl<'a> Claims<'a> {
     }
 
     pub(super) fn has(&self, fact: &str, arguments: &[Value]) -> bool {
-        self.of_replica(fact, arguments)
-            || self.of_message(fact, arguments)
-            || self.of_record(fact, arguments)
+        self.is_claimed_by_replica(fact, arguments)
+            || self.is_claimed_by_message(fact, arguments)
+            || self.is_claimed_by_record(fact, arguments)
     }
 
-    fn of_record(&self, fact: &str, arguments: &[Value]) -> bool {
+    fn is_claimed_by_record(&self, fact: &str, arguments: &[Value]) -> bool {
         match (fact, self.record) {
-            ("offered", Some(Synced::Log(epoch, entry)))
-            | ("settled", Some(Synced::Promotion(epoch, entry, _))) => {
+            ("offered", Some(SyncedClaim::Log(epoch, entry)))
+            | ("settled", Some(SyncedClaim::Promotion(epoch, entry, _))) => {
                 arguments == [epoch.into(), entry.into()]
             }
-            ("led", Some(Synced::Promotion(epoch, _, Some(leader)))) => {
+            ("led", Some(SyncedClaim::Promotion(epoch, _, Some(leader)))) => {
                 arguments == [epoch.into(), leader.into()]
             }
             _ => false,
         }
     }
 
-    fn of_replica(&self, fact: &str, arguments: &[Value]) -> bool {
+    fn is_claimed_by_replica(&self, fact: &str, arguments: &[Value]) -> bool {
         use Value::{Entry, Epoch, Node, Round};
         let replica = self.replica;
-        let has_up_to = |entry: EntryId, index| has(&replica.log, entry) && entry.index <= index;
+        let has_up_to = |entry: EntryId, index| log_contains(&replica.log, entry) && entry.index <= index;
         let leadership = replica.leadership.as_ref();
         let leads = |epoch| leadership.filter(|_| epoch == replica.epoch);
         let of_peer = |node, epoch| leads(epoch)?.followers.iter().find(|(peer, ..)| *peer == node);
@@ -129,14 +129,14 @@ impl<'a> Claims<'a> {
         }
     }
 
-    fn of_message(&self, fact: &str, arguments: &[Value]) -> bool {
+    fn is_claimed_by_message(&self, fact: &str, arguments: &[Value]) -> bool {
         use Value::{Entry, Epoch, Node, Round};
         let Some((from, message)) = self.message else {
             return false;
         };
         let sender = Node(Some(from));
         let epoch = message.epoch();
-        let is_offered = |entry| self.offered.as_ref().is_some_and(|log| has(log, entry));
+        let is_offered = |entry| self.offered.as_ref().is_some_and(|log| log_contains(log, entry));
         match (fact, arguments, message) {
             ("requested", _, Message::RequestVote { last, .. }) => {
                 arguments == [sender, Epoch(epoch), Entry(*last)]
@@ -160,12 +160,14 @@ impl<'a> Claims<'a> {
             ("led", _, Message::Append { .. } | Message::Snapshot { .. }) => {
                 arguments == [Epoch(epoch), sender]
             }
-            ("settled", &[Epoch(of), entry], _) => of == epoch && self.of_message("committed", &[entry]),
+            ("settled", &[Epoch(of), entry], _) => {
+                of == epoch && self.is_claimed_by_message("committed", &[entry])
+            }
             ("offered", &[Epoch(of), Entry(entry)], _) => of == epoch && is_offered(entry),
             ("acknowledged", &[node, Epoch(of), Entry(entry)], Message::Appended { matched, .. }) => {
                 (node, of) == (sender, epoch)
                     && entry.index <= *matched
-                    && self.of_replica("offered", &arguments[1..])
+                    && self.is_claimed_by_replica("offered", &arguments[1..])
             }
             ("committed", &[Entry(entry)], Message::Append { commit, .. }) => {
                 is_offered(entry) && entry.index <= *commit

@@ -6,7 +6,7 @@
 
 use super::claims::Claims;
 use super::groups::{Group, Nodes};
-use super::view::has;
+use super::view::log_contains;
 use super::words;
 use crate::PROTOCOL;
 use crate::syntax::{Action, Formula, Kind, Operator, Sort, Term, Variable};
@@ -105,7 +105,7 @@ impl<'a> Evaluator<'a> {
         symbols.filter_map(|(symbol, value)| Some((symbol.name, (*value)?)))
     }
 
-    pub(super) fn taken(&self) -> Vec<&'static str> {
+    pub(super) fn taken_actions(&self) -> Vec<&'static str> {
         self.taken.iter().map(|(action, _)| action.name).collect()
     }
 
@@ -143,9 +143,9 @@ impl<'a> Evaluator<'a> {
                 .find(|clause| value(clause) != Some(Value::Bool(true)));
             return Err(format!(
                 "{}. The proved protocol allows that (`{name}`) only if {} knows that {}",
-                words::action(name, &Vec::from_iter(values())),
+                words::describe_action(name, &Vec::from_iter(values())),
                 self.claims.replica.id,
-                words::term(unmet.unwrap_or(&need.term), &value)
+                words::describe_term(unmet.unwrap_or(&need.term), &value)
             ));
         }
         for update in action
@@ -180,7 +180,7 @@ impl<'a> Evaluator<'a> {
             frame.variables.extend(
                 pairs
                     .clone()
-                    .filter_map(|(term, value)| Some((action.pattern(term)?, *value))),
+                    .filter_map(|(term, value)| Some((action.wildcard_variable(term)?, *value))),
             );
             pairs
                 .chain([(&update.condition, &Value::Bool(true))])
@@ -239,7 +239,9 @@ impl<'a> Evaluator<'a> {
                 let left = self.value(&sides[0], frame)?;
                 let right = self.value(&sides[1], frame)?;
                 Some(Value::Bool(match (operator, left, right) {
-                    (Operator::In(_), Value::Entry(entry), Value::Entry(last)) => self.is_in(entry, last)?,
+                    (Operator::In(_), Value::Entry(entry), Value::Entry(last)) => {
+                        self.is_in_log(entry, last)?
+                    }
                     (Operator::In(_), Value::Node(node), Value::Quorum(_, members)) => {
                         node.is_some() && members.contains(&node)
                     }
@@ -258,7 +260,7 @@ impl<'a> Evaluator<'a> {
                     .map(|term| self.value(term, frame))
                     .collect::<Option<_>>()?;
                 match symbol.kind {
-                    Kind::Given => self.given(symbol.name, &arguments),
+                    Kind::Given => self.given_value(symbol.name, &arguments),
                     Kind::Local | Kind::Fact => self
                         .knows_after(&self.taken[..frame.taken], symbol.name, &arguments)
                         .then_some(Value::Bool(true)),
@@ -268,7 +270,7 @@ impl<'a> Evaluator<'a> {
         }
     }
 
-    fn given(&self, name: &str, arguments: &[Value]) -> Option<Value> {
+    fn given_value(&self, name: &str, arguments: &[Value]) -> Option<Value> {
         Some(match (name, arguments) {
             ("root", []) => EntryId::ZERO.into(),
             ("never", []) => Value::Round(Epoch::ZERO, 0),
@@ -276,7 +278,7 @@ impl<'a> Evaluator<'a> {
             ("epoch", [Value::Entry(entry)]) => entry.epoch.into(),
             ("round_epoch", [Value::Round(epoch, _)]) => (*epoch).into(),
             ("child", [Value::Entry(parent), Value::Entry(child)]) => {
-                Value::Bool(parent.index.next() == child.index && self.is_in(*parent, *child)?)
+                Value::Bool(parent.index.next() == child.index && self.is_in_log(*parent, *child)?)
             }
             ("common", [Value::Quorum(_, one), Value::Quorum(_, other)]) => {
                 Value::Node(*one.iter().find(|node| node.is_some() && other.contains(node))?)
@@ -286,32 +288,32 @@ impl<'a> Evaluator<'a> {
             ("in_force", [Value::Entry(group), Value::Entry(log)]) => {
                 Value::Bool(self.in_force(*log)?.entry == *group)
             }
-            ("before", [Value::Entry(group)]) => self.before(*group)?.entry.into(),
+            ("before", [Value::Entry(group)]) => self.previous_group(*group)?.entry.into(),
             ("overlaps", [Value::Entry(group)]) => {
-                Value::Bool(self.in_force(*group)?.overlaps(self.before(*group)?))
+                Value::Bool(self.in_force(*group)?.overlaps(self.previous_group(*group)?))
             }
             _ => return None,
         })
     }
 
     /// The known groups in the log that ends with `last`, the latest first.
-    fn groups_in(&self, last: EntryId) -> impl Iterator<Item = Group> {
+    fn groups_in_log(&self, last: EntryId) -> impl Iterator<Item = Group> {
         let latest_first = self.groups.iter().rev().copied();
-        latest_first.filter(move |group| self.is_in(group.entry, last) == Some(true))
+        latest_first.filter(move |group| self.is_in_log(group.entry, last) == Some(true))
     }
 
     pub(super) fn in_force(&self, last: EntryId) -> Option<Group> {
-        self.groups_in(last).next()
+        self.groups_in_log(last).next()
     }
 
     /// The group before `group`. For the root, that is the root itself.
-    fn before(&self, group: EntryId) -> Option<Group> {
-        self.groups_in(group)
+    fn previous_group(&self, group: EntryId) -> Option<Group> {
+        self.groups_in_log(group)
             .find(|each| each.entry != group || group == EntryId::ZERO)
     }
 
     /// Whether the log that ends with `last` has `entry`.
-    fn is_in(&self, entry: EntryId, last: EntryId) -> Option<bool> {
+    fn is_in_log(&self, entry: EntryId, last: EntryId) -> Option<bool> {
         if entry == last || entry.index >= last.index || entry.epoch > last.epoch {
             return Some(entry == last);
         }
@@ -321,7 +323,8 @@ impl<'a> Evaluator<'a> {
             .copied()
             .chain(&self.claims.offered)
             .chain(&self.passing);
-        logs.find(|log| has(log, last)).map(|log| has(log, entry))
+        logs.find(|log| log_contains(log, last))
+            .map(|log| log_contains(log, entry))
     }
 }
 

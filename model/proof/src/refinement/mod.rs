@@ -64,7 +64,7 @@ pub fn check_if_covered(before: &View, cause: Cause<'_>, after: &View, effects: 
     if outside::has_no_action(before, cause, after, effects) {
         return None;
     }
-    match actions::Step::new(before, cause, after, effects).follow() {
+    match actions::Step::new(before, cause, after, effects).take_actions() {
         Ok(_) if outside::trusts_a_vote(before, cause) => None,
         taken => Some(taken.map_err(|how| format!("{} {how}", before.id))),
     }

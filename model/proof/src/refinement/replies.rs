@@ -1,8 +1,8 @@
 //! Maps the replies to clients to facts and actions of the protocol.
 
-use super::actions::{Followed, Step, ensure};
+use super::actions::{CheckResult, Step, ensure};
 use super::evaluate::Value;
-use super::view::has;
+use super::view::log_contains;
 use katakv_core::{
     AckLevel, Effect, EntryId, Fate, Index, Input, LostRange, Reply, Request, RequestBody, RequestId,
 };
@@ -24,7 +24,7 @@ impl<'a> Step<'a> {
 
     /// Takes the action `begin` if the step starts a round. Each linearizable read that the leader accepts
     /// needs a round that begins now.
-    pub(super) fn begin_round(&mut self) -> Followed {
+    pub(super) fn begin_round(&mut self) -> CheckResult {
         let Some(kept) = &self.after.leadership else {
             return Ok(());
         };
@@ -42,7 +42,7 @@ impl<'a> Step<'a> {
         }
     }
 
-    pub(super) fn reply(&mut self) -> Followed {
+    pub(super) fn check_replies(&mut self) -> CheckResult {
         for (request, reply) in self.replies() {
             let body = self
                 .requests()
@@ -54,7 +54,7 @@ impl<'a> Step<'a> {
             match (reply, body) {
                 (Reply::Written { at, .. }, _) if self.is_at_level_leader(request, body) => {
                     ensure(
-                        has(&self.after.log, *at),
+                        log_contains(&self.after.log, *at),
                         "acknowledges a write that is not in its log",
                     )?;
                 }
@@ -69,7 +69,7 @@ impl<'a> Step<'a> {
                     self.node.take("read", &[(*seen).into(), (*at).into()])?;
                 }
                 (Reply::Value { at, .. }, _) => self.answer(request, *at)?,
-                (Reply::Lost(range), _) => self.lose(*range)?,
+                (Reply::Lost(range), _) => self.check_lost_range(*range)?,
                 (
                     Reply::Fate {
                         at,
@@ -88,7 +88,7 @@ impl<'a> Step<'a> {
                     },
                     _,
                 ) => {
-                    self.claim(does, "committed", &[(*at).into()])?;
+                    self.require_fact(does, "committed", &[(*at).into()])?;
                 }
                 _ => {}
             }
@@ -100,7 +100,7 @@ impl<'a> Step<'a> {
     /// three entries, which stand for all. The committed entries of an epoch are contiguous: if the range
     /// overlaps them, it does so at its entry nearest to their end. And if any entry of the range may follow
     /// the commit, the last one may.
-    fn lose(&mut self, LostRange { epoch, first, last }: LostRange) -> Followed {
+    fn check_lost_range(&mut self, LostRange { epoch, first, last }: LostRange) -> CheckResult {
         let commit = self.after.entry(self.after.commit);
         let end = self.after.log.last_of_epoch(epoch).unwrap_or(first);
         let nearest = end.min(commit.index).max(first).min(last);
@@ -129,7 +129,7 @@ impl<'a> Step<'a> {
     }
 
     /// Takes the action `answer` for a linearizable read that is answered from the state at `at`.
-    fn answer(&mut self, request: RequestId, at: EntryId) -> Followed {
+    fn answer(&mut self, request: RequestId, at: EntryId) -> CheckResult {
         let mut reads = self.before.leadership.iter().flat_map(|kept| &kept.reads);
         let waited: Option<&(RequestId, u64, Index)> = reads.find(|(each, ..)| *each == request);
         let (_, round, index) = waited.ok_or("answers a linearizable read that has waited for no round")?;

@@ -66,7 +66,7 @@ pub(super) fn entry_at(log: &EpochHistory, index: Index) -> EntryId {
         .map_or(log.last(), |epoch| EntryId::new(epoch, index))
 }
 
-pub(super) fn has(log: &EpochHistory, entry: EntryId) -> bool {
+pub(super) fn log_contains(log: &EpochHistory, entry: EntryId) -> bool {
     log.epoch_at(entry.index) == Some(entry.epoch)
 }
 

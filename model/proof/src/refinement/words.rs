@@ -37,7 +37,7 @@ const ACTIONS: [(&str, &str); 27] = [
 ];
 
 /// The words for each of a replica's own fields.
-const OWN: [(&str, &str); 13] = [
+const OWN_FIELDS: [(&str, &str); 13] = [
     ("epoch", "its epoch"),
     ("log", "its last entry"),
     ("learns", "it is a learner"),
@@ -93,7 +93,7 @@ const FUNCTIONS: [(&str, &str); 6] = [
 ];
 
 /// The words of `table` for `name`, with the arguments filled in. A name that the table lacks is only quoted.
-fn filled(table: &[(&str, &str)], name: &str, arguments: &[impl ToString]) -> String {
+fn fill_template(table: &[(&str, &str)], name: &str, arguments: &[impl ToString]) -> String {
     let found = table.iter().find(|(known, _)| *known == name);
     let mut text = found.map_or(format!("`{name}`"), |(_, words)| (*words).to_owned());
     for (place, argument) in arguments.iter().enumerate() {
@@ -103,17 +103,17 @@ fn filled(table: &[(&str, &str)], name: &str, arguments: &[impl ToString]) -> St
 }
 
 /// Describes an action, in words that can follow the replica's name. The replica is the first of `arguments`.
-pub(super) fn action(name: &str, arguments: &[Value]) -> String {
-    filled(&ACTIONS, name, arguments)
+pub(super) fn describe_action(name: &str, arguments: &[Value]) -> String {
+    fill_template(&ACTIONS, name, arguments)
 }
 
-pub(super) fn fact(name: &str, arguments: &[Value]) -> String {
-    filled(&RELATIONS, name, arguments)
+pub(super) fn describe_fact(name: &str, arguments: &[Value]) -> String {
+    fill_template(&RELATIONS, name, arguments)
 }
 
 /// The statement that the replica's field `name` has `value`.
-pub(super) fn own(name: &str, value: Value) -> String {
-    let words = filled(&OWN, name, &[value]);
+pub(super) fn describe_own_field(name: &str, value: Value) -> String {
+    let words = fill_template(&OWN_FIELDS, name, &[value]);
     match value {
         Value::Bool(true) => words,
         Value::Bool(false) => negated(&words),
@@ -129,8 +129,8 @@ fn negated(statement: &str) -> String {
 }
 
 /// Describes a condition or a part of one, with the values that are known.
-pub(super) fn term(whole: &Term, value: &dyn Fn(&Term) -> Option<Value>) -> String {
-    let words = |part: &Term| term(part, value);
+pub(super) fn describe_term(whole: &Term, value: &dyn Fn(&Term) -> Option<Value>) -> String {
+    let words = |part: &Term| describe_term(part, value);
     match whole {
         Term::Bool(value) => value.to_string(),
         // The only free variable of a condition is the `n` of `n in q -> …`.
@@ -156,11 +156,11 @@ pub(super) fn term(whole: &Term, value: &dyn Fn(&Term) -> Option<Value>) -> Stri
         Term::Apply(place, arguments) => {
             let symbol = &PROTOCOL.symbols[*place];
             let table: &[_] = match (symbol.kind, symbol.sort) {
-                (Kind::Own, _) => &OWN,
+                (Kind::Own, _) => &OWN_FIELDS,
                 (_, Sort::Bool) => &RELATIONS,
                 _ => &FUNCTIONS,
             };
-            let text = filled(table, symbol.name, &Vec::from_iter(arguments.iter().map(words)));
+            let text = fill_template(table, symbol.name, &Vec::from_iter(arguments.iter().map(words)));
             // Add the value only where it says something new. An entry or a round already shows its epoch,
             // for example.
             let is_news = symbol.kind == Kind::Own && symbol.sort != Sort::Bool || symbol.name == "before";
@@ -184,10 +184,10 @@ mod tests {
     fn every_action_and_condition_of_a_replica_has_words() {
         let any = Value::Node(None);
         let owned = PROTOCOL.symbols.iter().filter(|symbol| symbol.kind == Kind::Own);
-        let mut texts = Vec::from_iter(owned.map(|symbol| own(symbol.name, any)));
+        let mut texts = Vec::from_iter(owned.map(|symbol| describe_own_field(symbol.name, any)));
         for each in PROTOCOL.actions.iter().filter(|each| !each.is_of_client) {
-            texts.push(action(each.name, &vec![any; each.parameters.len()]));
-            texts.extend(each.needs.iter().map(|need| term(&need.term, &|_| None)));
+            texts.push(describe_action(each.name, &vec![any; each.parameters.len()]));
+            texts.extend(each.needs.iter().map(|need| describe_term(&need.term, &|_| None)));
         }
         texts.retain(|text| text.contains(['`', '{']));
         assert!(texts.is_empty(), "{texts:#?}");
