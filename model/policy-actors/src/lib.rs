@@ -123,7 +123,7 @@ impl Subject {
                 search::check(
                     || replica::model(rules),
                     correct,
-                    &replica::SIMPLER,
+                    &replica::SMALLER_BOUNDARIES,
                     only,
                     progress,
                 )

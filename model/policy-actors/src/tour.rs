@@ -114,7 +114,7 @@ pub(crate) fn start<M: Describe>(
 /// Repeatedly takes the first step that is not a choice, until there is none or a property is violated.
 /// Appends the steps to `taken`, and returns the last state.
 pub(crate) fn settle<M: Describe>(model: &M, mut state: M::State, taken: &mut Vec<M::Action>) -> M::State {
-    while violated(model, &state).is_empty() {
+    while violated_properties(model, &state).is_empty() {
         let mut steps = model.next_steps(&state).into_iter();
         let Some((action, next)) =
             steps.find(|(it, next)| M::choice(it).is_none() && model.within_boundary(next))
@@ -127,7 +127,7 @@ pub(crate) fn settle<M: Describe>(model: &M, mut state: M::State, taken: &mut Ve
     state
 }
 
-fn violated<M: Model>(model: &M, state: &M::State) -> Vec<&'static str> {
+fn violated_properties<M: Model>(model: &M, state: &M::State) -> Vec<&'static str> {
     let always = model
         .properties()
         .into_iter()
@@ -150,7 +150,7 @@ struct Tour<M: Model> {
 
 impl<M: Describe> Tour<M> {
     fn stop(self, state: M::State) -> Arc<Stop> {
-        let violated = violated(&*self.model, &state);
+        let violated = violated_properties(&*self.model, &state);
         let broken = M::PROMISES.iter().filter(|it| violated.contains(&it.name));
         let promise = broken.min_by_key(|it| it.name != self.preferred);
         Arc::new(Stop {

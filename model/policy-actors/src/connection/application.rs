@@ -1,7 +1,7 @@
 //! The application actor: the pipelines that it sends, and the answers that it has received.
 
 use super::partition::FOREIGN_WRITE;
-use super::vocabulary::{A, Answer, B, Call, Command, Msg, Pipeline, Seen, Who};
+use super::vocabulary::{Answer, Call, Command, KEY_A, KEY_B, Msg, Pipeline, Seen, Who};
 use Command::{Exec, Get, GetSet, Reset, Set, SetElsewhere, Wait, Watch};
 use katakv_core::AckLevel::{Leader, Quorum};
 use katakv_core::session::Token;
@@ -13,31 +13,31 @@ use std::collections::BTreeSet;
 /// here lacks the server's retries of commands that have failed together. No read follows `RESET`, which ends the
 /// promises about reads.
 pub(super) const SCRIPTS: [&[Command]; 19] = [
-    &[Set(Leader), Get(A), Get(B)],
-    &[Set(Leader), Get(B), Get(A)],
-    &[Set(Quorum), Get(B), Get(A)],
+    &[Set(Leader), Get(KEY_A), Get(KEY_B)],
+    &[Set(Leader), Get(KEY_B), Get(KEY_A)],
+    &[Set(Quorum), Get(KEY_B), Get(KEY_A)],
     &[Set(Leader), GetSet],
     &[Set(Leader), Set(Quorum), GetSet],
-    &[Set(Leader), Set(Quorum), Get(A), Get(A)],
+    &[Set(Leader), Set(Quorum), Get(KEY_A), Get(KEY_A)],
     &[Set(Leader), Set(Leader), Set(Leader), Wait],
     &[Set(Leader), Set(Leader), Wait, Wait],
     &[SetElsewhere, Set(Leader), Set(Leader), Wait, Wait],
-    &[Set(Leader), Set(Leader), Get(A), Wait],
+    &[Set(Leader), Set(Leader), Get(KEY_A), Wait],
     &[Set(Leader), Set(Leader), Reset, Wait],
     &[Set(Leader), Reset, Set(Leader), Wait],
     &[Set(Leader), Set(Quorum), Reset, Wait],
     &[Set(Quorum), Reset, Wait],
-    &[Watch, Get(A), Exec],
-    &[Watch, Set(Leader), Exec, Get(B)],
-    &[Set(Leader), Watch, Get(A), Exec],
-    &[Set(Leader), Get(B), Get(A), Get(B)],
-    &[Set(Leader), Get(B), Get(B), Get(B)],
+    &[Watch, Get(KEY_A), Exec],
+    &[Watch, Set(Leader), Exec, Get(KEY_B)],
+    &[Set(Leader), Watch, Get(KEY_A), Exec],
+    &[Set(Leader), Get(KEY_B), Get(KEY_A), Get(KEY_B)],
+    &[Set(Leader), Get(KEY_B), Get(KEY_B), Get(KEY_B)],
 ];
 
 /// The application's state.
 #[derive(Clone, Debug, PartialEq, Hash)]
 pub struct Application {
-    pub(super) history: Vec<Finished>,
+    pub(super) history: Vec<FinishedCall>,
     /// The pipeline that waits for its answers.
     sent: Option<Pipeline>,
     /// Ann's token.
@@ -46,7 +46,7 @@ pub struct Application {
 
 /// A call and its answer.
 #[derive(Clone, Debug, PartialEq, Hash)]
-pub(super) struct Finished {
+pub(super) struct FinishedCall {
     pub call: Call,
     pub answer: Answer,
     /// How many calls had been answered when this one was sent.
@@ -83,7 +83,7 @@ impl Application {
                         .iter()
                         .flat_map(|calls| users.iter().map(move |who| longer(calls, *who))),
                 );
-                pipelines.extend(beginnings.iter().flat_map(|calls| with_settings(calls)));
+                pipelines.extend(beginnings.iter().flat_map(|calls| pipelines_for_calls(calls)));
             }
         }
         pipelines
@@ -101,7 +101,7 @@ impl Application {
         let sent_after = self.history.len();
         let sent = self.sent.take().expect("answers follow a pipeline");
         for (call, (answer, _)) in sent.calls.into_iter().zip(answers) {
-            self.history.push(Finished {
+            self.history.push(FinishedCall {
                 is_stale: sent.reads_at_leader && matches!(answer, Answer::Done(at, _) if at < FOREIGN_WRITE),
                 call,
                 answer,
@@ -113,14 +113,14 @@ impl Application {
 
 /// Returns the pipelines that consist of `calls`, one for each combination of settings that affects them.
 /// Returns none if the calls need two levels, because a pipeline has only one.
-fn with_settings(calls: &[Call]) -> Vec<Pipeline> {
+fn pipelines_for_calls(calls: &[Call]) -> Vec<Pipeline> {
     let has = |command| calls.iter().any(|call| call.command == command);
     let level = match (has(Set(Leader)), has(Set(Quorum))) {
         (true, true) => return Vec::new(),
         (true, false) => Leader,
         (false, _) => Quorum,
     };
-    let modes = if has(Get(A)) || has(Get(B)) {
+    let modes = if has(Get(KEY_A)) || has(Get(KEY_B)) {
         &[false, true][..]
     } else {
         &[false]

@@ -3,7 +3,7 @@
 //! The port learns of the partition only through replies. So the partition takes its steps only while a request waits,
 //! which loses no behaviour.
 
-use super::vocabulary::{A, list};
+use super::vocabulary::{KEY_A, list};
 use katakv_core::{
     AckLevel, Bytes, EntryId, Epoch, Found, Index, LostRange, Op, Outcome, Reply, RequestBody, Transaction,
 };
@@ -102,7 +102,7 @@ impl Partition {
                 self.request = None;
                 let last = self.deposed.as_mut()?;
                 last.index = last.index.next();
-                return Some(written(*last, 1, Outcome::Done));
+                return Some(written_reply(*last, 1, Outcome::Done));
             }
         }
         None
@@ -128,8 +128,10 @@ impl Partition {
                     last: at.index,
                 })
             }
-            RequestBody::AwaitLevel { at, .. } if self.is_pending(*at) => written(*at, 1, Outcome::Done),
-            RequestBody::AwaitLevel { at, .. } => written(*at, 2, Outcome::Done),
+            RequestBody::AwaitLevel { at, .. } if self.is_pending(*at) => {
+                written_reply(*at, 1, Outcome::Done)
+            }
+            RequestBody::AwaitLevel { at, .. } => written_reply(*at, 2, Outcome::Done),
             RequestBody::Transact { transaction, .. } => self.append(transaction, needs_commit(&request)),
             RequestBody::ReadKeys { keys, .. } => {
                 let found = |key| {
@@ -175,7 +177,7 @@ impl Partition {
         if commits {
             self.committed = self.log.len();
         }
-        written(at, if commits { 2 } else { 1 }, outcome)
+        written_reply(at, if commits { 2 } else { 1 }, outcome)
     }
 
     fn last(&self) -> EntryId {
@@ -184,7 +186,7 @@ impl Partition {
 
     /// The version and the value of `key` after the first `entries` of the log.
     fn read(&self, key: &Bytes, entries: usize) -> Option<(EntryId, Bytes)> {
-        let last = if **key == *A.as_bytes() {
+        let last = if **key == *KEY_A.as_bytes() {
             entries
         } else {
             FOREIGN_WRITE.index.0 as usize
@@ -201,7 +203,7 @@ impl Partition {
     }
 
     /// The last committed entry.
-    pub(super) fn commit(&self) -> EntryId {
+    pub(super) fn last_committed(&self) -> EntryId {
         self.log[self.committed - 1].0
     }
 
@@ -221,7 +223,7 @@ fn needs_commit(request: &RequestBody) -> bool {
     !matches!(request, RequestBody::Transact { transaction, level: AckLevel::Leader } if transaction.conditions.is_empty())
 }
 
-fn written(at: EntryId, copies: u8, outcome: Outcome) -> Reply {
+fn written_reply(at: EntryId, copies: u8, outcome: Outcome) -> Reply {
     Reply::Written { at, copies, outcome }
 }
 
@@ -236,7 +238,7 @@ impl fmt::Display for Partition {
             f,
             "has the log {}, committed up to {}",
             list(entries),
-            self.commit()
+            self.last_committed()
         )
     }
 }

@@ -5,9 +5,9 @@ use katakv_core::{AckLevel, Bytes, EntryId, LostRange, Reply, RequestBody};
 use std::fmt::{self, Debug, Formatter};
 
 /// The key that commands write.
-pub(super) const A: &str = "{k}a";
+pub(super) const KEY_A: &str = "{k}a";
 /// Another key of the same partition, which commands only read.
-pub(super) const B: &str = "{k}b";
+pub(super) const KEY_B: &str = "{k}b";
 
 /// The two users.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -110,7 +110,7 @@ impl Call {
     pub fn key(&self) -> &'static str {
         match self.command {
             Command::Get(key) => key,
-            _ => A,
+            _ => KEY_A,
         }
     }
 

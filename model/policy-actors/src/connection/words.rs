@@ -1,6 +1,6 @@
 //! Describes the model's states and violations in words.
 
-use super::application::Finished;
+use super::application::FinishedCall;
 use super::partition::FOREIGN_WRITE;
 use super::properties::*;
 use super::vocabulary::{Answer, Call, Command, Msg, Seen};
@@ -62,7 +62,12 @@ impl Describe for ActorModel<Process> {
         };
         Some(match random {
             Choice::Send(pipeline) => {
-                let calls = Vec::from_iter(pipeline.calls.iter().map(|call| with_level(format!("{call:?}"))));
+                let calls = Vec::from_iter(
+                    pipeline
+                        .calls
+                        .iter()
+                        .map(|call| insert_level_word(format!("{call:?}"))),
+                );
                 let reads = if pipeline.reads_at_leader {
                     ", with reads at the leader"
                 } else {
@@ -75,7 +80,7 @@ impl Describe for ActorModel<Process> {
     }
 
     fn lanes(&self, state: &ModelState) -> Vec<String> {
-        Vec::from([APPLICATION, PORT, PARTITION].map(|lane| clauses(state, lane).join(", ")))
+        Vec::from([APPLICATION, PORT, PARTITION].map(|lane| describe_actor(state, lane).join(", ")))
     }
 
     fn notes(&self, before: &ModelState, after: &ModelState) -> Vec<Note> {
@@ -88,12 +93,14 @@ impl Describe for ActorModel<Process> {
         let mut notes = Vec::from_iter(answered.map(|it| {
             note(
                 APPLICATION,
-                format!("gets “{}” for {}", answer(it), named(&it.call)),
+                format!("gets “{}” for {}", answer_text(it), call_text(&it.call)),
             )
         }));
         for lane in [APPLICATION, PORT, PARTITION] {
-            let old = clauses(before, lane);
-            let new = clauses(after, lane).into_iter().filter(|it| !old.contains(it));
+            let old = describe_actor(before, lane);
+            let new = describe_actor(after, lane)
+                .into_iter()
+                .filter(|it| !old.contains(it));
             notes.extend(new.map(|text| note(lane, text)));
         }
         // Only one message is in flight at a time, and the last step has sent it.
@@ -119,7 +126,7 @@ impl Describe for ActorModel<Process> {
     }
 
     fn why(&self, property: &str, state: &ModelState) -> String {
-        let fate = |write: &Finished| match write.at().is_some_and(|at| partition(state).is_lost(at)) {
+        let fate = |write: &FinishedCall| match write.at().is_some_and(|at| partition(state).is_lost(at)) {
             true => "is lost, and nobody was told",
             false => "is not committed",
         };
@@ -128,27 +135,27 @@ impl Describe for ActorModel<Process> {
             MONOTONIC => (older_read(state), "is older than an earlier read,"),
             NO_LOST_UPDATE => (lost_update(state), "replaces another value than that of"),
             LOSS_IS_REPORTED => (hidden_loss(state), ""),
-            WRITE_FINDS_LOSS => (passed_loss(state), ""),
+            WRITE_FINDS_LOSS => (write_ignoring_loss(state), ""),
             WAIT_COVERS => (uncovered_write(state), ""),
             LEADER_READS => {
-                let read = String::from_iter(stale_read(state).map(quoted));
+                let read = String::from_iter(stale_read(state).map(quoted_call));
                 return format!(
                     "{read} misses {FOREIGN_WRITE}, in which another connection has set both keys to 0"
                 );
             }
             _ => {
-                let failed = String::from_iter(foreign_loss(state).map(quoted));
+                let failed = String::from_iter(foreign_loss(state).map(quoted_call));
                 return format!("{failed} reports the loss of somebody else's write");
             }
         };
         String::from_iter(breach.map(|(earlier, later)| match verb {
             "" => format!(
                 "{} succeeds, although {} {}",
-                quoted(later),
-                quoted(earlier),
+                quoted_call(later),
+                quoted_call(earlier),
                 fate(earlier)
             ),
-            _ => format!("{} {verb} {}", quoted(later), quoted(earlier)),
+            _ => format!("{} {verb} {}", quoted_call(later), quoted_call(earlier)),
         }))
     }
 }
@@ -165,15 +172,15 @@ fn request_text(request: &RequestBody) -> String {
 }
 
 /// Describes the state of the actor at index `lane`, as clauses without a subject.
-fn clauses(state: &ModelState, lane: usize) -> Vec<String> {
+fn describe_actor(state: &ModelState, lane: usize) -> Vec<String> {
     match &*state.actor_states[lane] {
         State::Application(it) => vec![format!("has {:?} in Ann's token", Seen::of(it.token))],
-        State::Port(port) => port.memory().into(),
+        State::Port(port) => port.describe_memory().into(),
         State::Partition(partition) => vec![partition.to_string()],
     }
 }
 
-fn answer(Finished { call, answer, .. }: &Finished) -> String {
+fn answer_text(FinishedCall { call, answer, .. }: &FinishedCall) -> String {
     match (answer, call.command) {
         (Answer::Done(at, None), Command::Set(_) | Command::Exec) => format!("written at {at}"),
         (Answer::Done(at, None), Command::Watch) => format!("watched as of {at}"),
@@ -184,16 +191,16 @@ fn answer(Finished { call, answer, .. }: &Finished) -> String {
     }
 }
 
-fn quoted(finished: &Finished) -> String {
-    format!("{} (“{}”)", named(&finished.call), answer(finished))
+fn quoted_call(finished: &FinishedCall) -> String {
+    format!("{} (“{}”)", call_text(&finished.call), answer_text(finished))
 }
 
-fn named(Call { who, command, .. }: &Call) -> String {
-    with_level(format!("{who:?}'s {command:?}"))
+fn call_text(Call { who, command, .. }: &Call) -> String {
+    insert_level_word(format!("{who:?}'s {command:?}"))
 }
 
 /// Adds the word "level" to the text of a `SET`. The `Debug` text lacks it, because the names of generated
 /// tests use that short form.
-fn with_level(command: String) -> String {
+fn insert_level_word(command: String) -> String {
     command.replace("SET a at ", "SET a at level ")
 }

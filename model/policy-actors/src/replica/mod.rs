@@ -176,7 +176,7 @@ type System = ActorModelState<Process>;
 
 /// Smaller boundaries for the search: the first allows one fault or cure, and the second allows two. The
 /// simplest counterexample lies within the first boundary that contains any.
-pub(crate) const SIMPLER: [fn(&Rules, &System) -> bool; 2] = [
+pub(crate) const SMALLER_BOUNDARIES: [fn(&Rules, &System) -> bool; 2] = [
     |_, state| is_timely(state) && world(state).faults_and_cures() <= 1,
     |_, state| is_timely(state) && world(state).faults_and_cures() <= 2,
 ];

@@ -13,7 +13,7 @@ pub const MUTANTS: &[Mutant<dyn ReplicaRules + Sync>] = &[
         name: "suspect-follower-serves",
         description: "only a leader asks whether its store is suspect",
         violates: NO_SUSPECT_VALUE,
-        rules: &Serves(|replica| {
+        rules: &ServesOnWrongFacts(|replica| {
             if replica.leader != Some(replica.id) {
                 replica.condition.files = Files::Intact;
             }
@@ -23,7 +23,7 @@ pub const MUTANTS: &[Mutant<dyn ReplicaRules + Sync>] = &[
         name: "last-suspect-serves",
         description: "a suspect leader serves if its peers are suspect too",
         violates: NO_SUSPECT_VALUE,
-        rules: &Serves(|replica| {
+        rules: &ServesOnWrongFacts(|replica| {
             let are_peers_suspect = replica.peers.iter().all(|it| it.files == Files::Suspect);
             if replica.leader == Some(replica.id) && are_peers_suspect {
                 replica.condition.files = Files::Intact;
@@ -40,7 +40,7 @@ pub const MUTANTS: &[Mutant<dyn ReplicaRules + Sync>] = &[
         name: "accepted-store-never-serves",
         description: "a replica goes on refusing reads, although the operator has accepted its suspect store",
         violates: ABLE_REPLICA_LEADS,
-        rules: &Serves(|replica| {
+        rules: &ServesOnWrongFacts(|replica| {
             if replica.condition.files == Files::FaultyTable {
                 replica.condition.files = Files::Suspect;
             }
@@ -56,7 +56,7 @@ pub const MUTANTS: &[Mutant<dyn ReplicaRules + Sync>] = &[
         name: "unreadable-leader-stays",
         description: "a failed read counts as no fault",
         violates: ABLE_REPLICA_LEADS,
-        rules: &HandsOver(|leader| {
+        rules: &HandsOverOnWrongFacts(|leader| {
             let condition = &mut leader.replica.condition;
             if condition.has_failed_read {
                 (condition.files, condition.has_failed_read) = (Files::Intact, false);
@@ -67,13 +67,13 @@ pub const MUTANTS: &[Mutant<dyn ReplicaRules + Sync>] = &[
         name: "stuck-leader-only-transfers",
         description: "a leader with a hung log only tries transfers, which wait for that log, and its heartbeats prevent an election",
         violates: ABLE_REPLICA_LEADS,
-        rules: &HandsOver(|leader| (leader.attempt, leader.election_min) = (None, Duration::MAX)),
+        rules: &HandsOverOnWrongFacts(|leader| (leader.attempt, leader.election_min) = (None, Duration::MAX)),
     },
     Mutant {
         name: "hand-back-pause-never-ends",
         description: "a halted leader hands over only once, so it keeps the partition if it gets it back",
         violates: ABLE_REPLICA_LEADS,
-        rules: &HandsOver(|leader| {
+        rules: &HandsOverOnWrongFacts(|leader| {
             if let (Some(attempt), Some(_)) = (&mut leader.attempt, leader.replica.condition.halt) {
                 attempt.age = Duration::ZERO;
             }
@@ -83,7 +83,7 @@ pub const MUTANTS: &[Mutant<dyn ReplicaRules + Sync>] = &[
         name: "halted-and-sick-take-turns",
         description: "a halted leader does not prefer a fit follower to a sick one, which hands the partition back",
         violates: ABLE_REPLICA_LEADS,
-        rules: &HandsOver(|leader| {
+        rules: &HandsOverOnWrongFacts(|leader| {
             if leader.replica.condition.halt.is_some() {
                 let peers = leader.replica.peers.iter_mut();
                 peers.for_each(|peer| peer.blockers.retain(|it| it.rules_out()));
@@ -94,7 +94,7 @@ pub const MUTANTS: &[Mutant<dyn ReplicaRules + Sync>] = &[
         name: "promotion-overtakes-transfer",
         description: "a new leader does not wait for a learner before it hands over. It then logs the learner's promotion, so its target lacks an entry and loses the election",
         violates: ABLE_REPLICA_LEADS,
-        rules: &HandsOver(|leader| leader.is_new = false),
+        rules: &HandsOverOnWrongFacts(|leader| leader.is_new = false),
     },
     Mutant {
         name: "balancer-ignores-files",
@@ -105,9 +105,9 @@ pub const MUTANTS: &[Mutant<dyn ReplicaRules + Sync>] = &[
 ];
 
 /// Rules that distort the facts with this function, and then decide correctly what to serve.
-struct Serves(fn(&mut Replica));
+struct ServesOnWrongFacts(fn(&mut Replica));
 
-impl ReplicaRules for Serves {
+impl ReplicaRules for ServesOnWrongFacts {
     fn may_serve(&self, replica: &Replica, data: Data) -> bool {
         let mut replica = replica.clone();
         self.0(&mut replica);
@@ -116,9 +116,9 @@ impl ReplicaRules for Serves {
 }
 
 /// Rules that distort the facts with this function, and then decide correctly whether to hand over.
-struct HandsOver(fn(&mut Leader));
+struct HandsOverOnWrongFacts(fn(&mut Leader));
 
-impl ReplicaRules for HandsOver {
+impl ReplicaRules for HandsOverOnWrongFacts {
     fn hand_over(&self, leader: &Leader) -> Decision {
         let mut leader = leader.clone();
         self.0(&mut leader);

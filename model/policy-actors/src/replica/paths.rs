@@ -27,7 +27,7 @@ pub struct Settled {
 }
 
 /// Every sequence of faults and cures after which the world can do nothing more.
-fn all() -> Vec<Vec<Event>> {
+fn all_paths() -> Vec<Vec<Event>> {
     let mut open = vec![(World::default(), Vec::new())];
     let mut paths = Vec::new();
     while let Some((world, path)) = open.pop() {
@@ -48,11 +48,11 @@ fn all() -> Vec<Vec<Event>> {
 /// Selects a few paths that together cover these cases: each fault as the first event at the leader and at a
 /// follower, each cure of each fault, and each fault beside a dead node.
 pub fn covering() -> Vec<Vec<Event>> {
-    let all = Vec::from_iter(all().into_iter().map(|path| (goals(&path), path)));
+    let all = Vec::from_iter(all_paths().into_iter().map(|path| (goals(&path), path)));
     let mut open = BTreeSet::from_iter(all.iter().flat_map(|(goals, _)| goals.clone()));
     let mut chosen = Vec::new();
     while !open.is_empty() {
-        let rank = |(goals, path): &&(BTreeSet<Goal>, Vec<Event>)| {
+        let rank = |(goals, path): &&(BTreeSet<CoverageGoal>, Vec<Event>)| {
             (Reverse(goals.intersection(&open).count()), path.len())
         };
         let (goals, path) = all.iter().min_by_key(rank).expect("some path has an open goal");
@@ -63,7 +63,7 @@ pub fn covering() -> Vec<Vec<Event>> {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Goal {
+enum CoverageGoal {
     /// This event comes first in a path. n0 leads then, and n1 stands for both followers.
     First(Event),
     /// This cure (a recovery, an acceptance or a rebuild) is applied to a node with this fault.
@@ -71,23 +71,25 @@ enum Goal {
     BesideDeath(Fault),
 }
 
-fn goals(path: &[Event]) -> BTreeSet<Goal> {
+fn goals(path: &[Event]) -> BTreeSet<CoverageGoal> {
     let mut world = World::default();
     let mut goals = BTreeSet::new();
     for (place, &event) in path.iter().enumerate() {
         let fault = |node: NodeId| world.faults[usize::from(node.0)];
         let any = REPLICAS[0];
         goals.extend(match event {
-            Event::Inject(NodeId(0 | 1), _) | Event::InjectAll(_) if place == 0 => Some(Goal::First(event)),
-            Event::Recover(node) => Some(Goal::Cure(fault(node), Event::Recover(any))),
-            Event::Accept(node) => Some(Goal::Cure(fault(node), Event::Accept(any))),
+            Event::Inject(NodeId(0 | 1), _) | Event::InjectAll(_) if place == 0 => {
+                Some(CoverageGoal::First(event))
+            }
+            Event::Recover(node) => Some(CoverageGoal::Cure(fault(node), Event::Recover(any))),
+            Event::Accept(node) => Some(CoverageGoal::Cure(fault(node), Event::Accept(any))),
             Event::Rebuild(node) => {
                 let suspicion = fault(node).filter(|it| *it == Fault::Suspect);
-                Some(Goal::Cure(suspicion, Event::Rebuild(any)))
+                Some(CoverageGoal::Cure(suspicion, Event::Rebuild(any)))
             }
             Event::Die(node) => {
                 let others = REPLICAS.into_iter().filter(|other| *other != node);
-                others.filter_map(fault).next().map(Goal::BesideDeath)
+                others.filter_map(fault).next().map(CoverageGoal::BesideDeath)
             }
             _ => None,
         });

@@ -142,7 +142,7 @@ impl Server {
             (Some(from), Msg::Disconnected) => self.dead = Some(from),
             (None, _) => unreachable!("the world sends only events"),
         }
-        self.look_after_replica(rules, false, out);
+        self.review_and_balance(rules, false, out);
     }
 
     fn handle_event(&mut self, rules: Rules, event: Event, out: &mut Outbox) {
@@ -196,13 +196,13 @@ impl Server {
             self.step(rules, Input::Timeout(Timer::Election), out);
         }
         (self.has_restarted_timer, self.is_new_leader) = (false, false);
-        self.look_after_replica(rules, true, out);
+        self.review_and_balance(rules, true, out);
     }
 
     /// Runs the server's own review, and then a balancer for this one partition.
-    fn look_after_replica(&mut self, rules: Rules, is_review: bool, out: &mut Outbox) {
+    fn review_and_balance(&mut self, rules: Rules, is_review: bool, out: &mut Outbox) {
         let was_silent = std::mem::take(&mut self.is_silent);
-        let mut reviewed = Reviewed {
+        let mut reviewed = NodeUnderReview {
             server: self,
             rules,
             is_review,
@@ -349,7 +349,7 @@ impl Server {
 }
 
 /// A node during one [`review`].
-struct Reviewed<'a> {
+struct NodeUnderReview<'a> {
     server: &'a mut Server,
     rules: Rules,
     is_review: bool,
@@ -357,7 +357,7 @@ struct Reviewed<'a> {
     out: &'a mut Outbox,
 }
 
-impl Owner for Reviewed<'_> {
+impl Owner for NodeUnderReview<'_> {
     type Error = Infallible;
 
     fn condition(&self) -> Condition {
@@ -376,7 +376,7 @@ impl Owner for Reviewed<'_> {
     }
 
     fn fulfil(&mut self, duty: Duty) -> Result<(), Infallible> {
-        let Reviewed {
+        let NodeUnderReview {
             server, rules, out, ..
         } = self;
         match duty {

@@ -57,15 +57,16 @@ impl Describe for ActorModel<Process, Rules> {
     }
 
     fn lanes(&self, state: &System) -> Vec<String> {
-        Vec::from(REPLICAS.map(|id| match health(self.cfg, state, id) {
-            None => role(state, id),
-            Some(health) => format!("{} ({health})", role(state, id)),
+        Vec::from(REPLICAS.map(|id| match health_text(self.cfg, state, id) {
+            None => role_text(state, id),
+            Some(health) => format!("{} ({health})", role_text(state, id)),
         }))
     }
 
     fn notes(&self, before: &System, after: &System) -> Vec<Note> {
         let changes = REPLICAS.into_iter().filter_map(|id| {
-            let [old, new] = [before, after].map(|state| (role(state, id), health(self.cfg, state, id)));
+            let [old, new] =
+                [before, after].map(|state| (role_text(state, id), health_text(self.cfg, state, id)));
             let is_minor = old.1 == new.1 && [CAMPAIGNS, KNOWS_NO_LEADER].contains(&&*new.0);
             let text = match new {
                 _ if new == old => return None,
@@ -124,7 +125,7 @@ impl Describe for ActorModel<Process, Rules> {
 const CAMPAIGNS: &str = "campaigns";
 const KNOWS_NO_LEADER: &str = "knows no leader";
 
-fn role(state: &System, id: NodeId) -> String {
+fn role_text(state: &System, id: NodeId) -> String {
     let server = server(state, id);
     match (server.node.role(), server.node.transfer_target()) {
         _ if server.is_dead() => "is dead".to_owned(),
@@ -138,7 +139,7 @@ fn role(state: &System, id: NodeId) -> String {
 }
 
 /// Describes the node's faults, and whether it answers reads. Returns `None` if the node is healthy or dead.
-fn health(rules: Rules, state: &System, id: NodeId) -> Option<String> {
+fn health_text(rules: Rules, state: &System, id: NodeId) -> Option<String> {
     let server = server(state, id);
     let node = &server.node;
     let has_halted = server.node.store().has_halted();

@@ -7,7 +7,7 @@
 
 mod reads;
 
-use crate::connection::vocabulary::{A, Answer, B, Call, Command, Msg, Pipeline, Seen, Who, list};
+use crate::connection::vocabulary::{Answer, Call, Command, KEY_A, KEY_B, Msg, Pipeline, Seen, Who, list};
 use katakv_core::session::{Next, Read, Token};
 use katakv_core::{
     AckLevel, Bytes, Condition, EntryId, LostRange, Op, Outcome, Reply, RequestBody, Transaction,
@@ -57,7 +57,7 @@ impl Port {
             ],
             replies: replies.iter(),
         };
-        match run.pipeline() {
+        match run.execute_pipeline() {
             Ok(answers) => {
                 self.connection = run.connection;
                 Msg::Answers(answers, Seen::of(self.connection.own.seen))
@@ -85,14 +85,14 @@ type StepResult<T> = Result<T, RequestBody>;
 
 /// The result of reading one key.
 #[derive(Clone)]
-struct Found {
+struct KeyRead {
     at: EntryId,
     version: Option<EntryId>,
     value: Option<Bytes>,
 }
 
 impl Run<'_> {
-    fn pipeline(&mut self) -> StepResult<Vec<(Answer, Option<Seen>)>> {
+    fn execute_pipeline(&mut self) -> StepResult<Vec<(Answer, Option<Seen>)>> {
         let calls = &self.pipeline.calls;
         let mut answers = Vec::new();
         while let rest @ [first, ..] = &calls[answers.len()..] {
@@ -131,7 +131,7 @@ impl Run<'_> {
         // At level `leader` a `SET` needs no majority, and a command that returns a value does.
         let fits = |call: &Call| match call.command {
             Command::Set(_) => true,
-            command => level != AckLevel::Leader && [Command::Get(A), Command::GetSet].contains(&command),
+            command => level != AckLevel::Leader && [Command::Get(KEY_A), Command::GetSet].contains(&command),
         };
         let others = calls[1..]
             .iter()
@@ -143,7 +143,7 @@ impl Run<'_> {
         if first.command == Command::GetSet {
             let user = *self.user(first);
             read = self
-                .session_read(&mut Token::default(), A, Read::leader_first())?
+                .session_read(&mut Token::default(), KEY_A, Read::leader_first())?
                 .ok();
             if !read
                 .as_ref()
@@ -153,7 +153,7 @@ impl Run<'_> {
             }
         }
         let last_value = calls.iter().rev().find_map(Call::value);
-        let Ok((at, copies)) = self.transact(read.as_ref().map(condition), last_value)? else {
+        let Ok((at, copies)) = self.transact(read.as_ref().map(unchanged_condition), last_value)? else {
             return Ok(vec![Answer::Aborted]);
         };
         let mut value = read.clone().and_then(|read| read.value);
@@ -168,7 +168,7 @@ impl Run<'_> {
             value = call.value().or(value);
         }
         for (call, answer) in calls.iter().zip(&mut answers) {
-            if call.command == Command::Get(A)
+            if call.command == Command::Get(KEY_A)
                 && rules.must_check_shared_read(self.user(call))
                 && let Err(range) = self.read(call, self.pipeline.reads_at_leader)?
             {
@@ -184,14 +184,14 @@ impl Run<'_> {
         let mut value = None;
         if call.command == Command::GetSet {
             match self.read(call, true)? {
-                Ok(found) => (unchanged, value) = (Some(condition(&found)), found.value),
+                Ok(found) => (unchanged, value) = (Some(unchanged_condition(&found)), found.value),
                 Err(range) => return Ok(Answer::Lost(range)),
             }
         }
         let seen = self.user(call).seen;
         let mut read = Read::session();
         if seen.in_doubt.is_some() {
-            let reply = self.ask(read.request(&seen, A.into()))?;
+            let reply = self.ask(read.request(&seen, KEY_A.into()))?;
             if let Next::Lost(range) = read.receive(&mut self.user(call).seen, &reply) {
                 self.observe(call, Observation::Lost(range));
                 return Ok(Answer::Lost(range));
@@ -212,7 +212,7 @@ impl Run<'_> {
 
     fn watch(&mut self, call: &Call) -> StepResult<Answer> {
         let found = self.read(call, true)?;
-        self.connection.watched = found.as_ref().ok().map(condition);
+        self.connection.watched = found.as_ref().ok().map(unchanged_condition);
         Ok(found.map_or_else(Answer::Lost, |found| Answer::Done(found.at, None)))
     }
 
@@ -260,7 +260,7 @@ impl Run<'_> {
     }
 
     fn log_end(&mut self) -> StepResult<EntryId> {
-        let Reply::Value { at, .. } = self.ask(RequestBody::LinearizableRead { key: A.into() })? else {
+        let Reply::Value { at, .. } = self.ask(RequestBody::LinearizableRead { key: KEY_A.into() })? else {
             unreachable!("the partition refuses nothing")
         };
         let mut search = self.rules.log_end(at);
@@ -290,7 +290,10 @@ impl Run<'_> {
     ) -> StepResult<Result<(EntryId, u8), EntryId>> {
         let transaction = Transaction {
             conditions: Vec::from_iter(unchanged),
-            ops: Vec::from_iter(value.map(|value| Op::Put { key: A.into(), value })),
+            ops: Vec::from_iter(value.map(|value| Op::Put {
+                key: KEY_A.into(),
+                value,
+            })),
         };
         let level = self.pipeline.level;
         Ok(match self.ask(RequestBody::Transact { transaction, level })? {
@@ -330,19 +333,19 @@ impl Run<'_> {
 
     fn observe_write(&mut self, call: &Call, at: EntryId, copies: u8) {
         match copies {
-            1 => self.observe(call, Observation::Uncommitted(at, &[Name::of(A.as_bytes())])),
+            1 => self.observe(call, Observation::Uncommitted(at, &[Name::of(KEY_A.as_bytes())])),
             _ => self.observe(call, Observation::Committed(at)),
         }
     }
 }
 
-fn value_of(found: Result<Found, LostRange>) -> Answer {
+fn value_of(found: Result<KeyRead, LostRange>) -> Answer {
     found.map_or_else(Answer::Lost, |found| Answer::Done(found.at, found.value))
 }
 
-fn condition(found: &Found) -> Condition {
+fn unchanged_condition(found: &KeyRead) -> Condition {
     Condition {
-        key: A.into(),
+        key: KEY_A.into(),
         version: found.version,
     }
 }
@@ -350,9 +353,9 @@ fn condition(found: &Found) -> Condition {
 impl Port {
     /// Describes what the port remembers from earlier pipelines, in three clauses: the minimum read position,
     /// Bob's session, and the writes that `WAIT` covers.
-    pub(super) fn memory(&self) -> [String; 3] {
+    pub(super) fn describe_memory(&self) -> [String; 3] {
         let Connection { positions, own, .. } = &self.connection;
-        let min_read = match [A, B].map(|key| positions.min_read.of(None, &key.into())) {
+        let min_read = match [KEY_A, KEY_B].map(|key| positions.min_read.of(None, &key.into())) {
             [of_a, EntryId::ZERO] if of_a != EntryId::ZERO => {
                 format!("has the minimum read position {of_a} for a")
             }

@@ -1,16 +1,16 @@
 //! How the Redis port reads: one key, or the keys of several calls at the same time.
 
-use super::{Found, Run, StepResult, value_of};
-use crate::connection::vocabulary::{A, Answer, Call, Who};
+use super::{KeyRead, Run, StepResult, value_of};
+use crate::connection::vocabulary::{Answer, Call, KEY_A, Who};
 use katakv_core::session::{Next, Read, Token};
 use katakv_core::{LostRange, Reply, RequestBody};
 use katakv_policy::connection::{Observation, SHARING_KEYS_MIN};
 
 /// The result of a read, and the copy of the session that the read has advanced.
-type Fetched = (Result<Found, LostRange>, Token);
+type Fetched = (Result<KeyRead, LostRange>, Token);
 
 impl Run<'_> {
-    pub(super) fn read(&mut self, call: &Call, at_leader: bool) -> StepResult<Result<Found, LostRange>> {
+    pub(super) fn read(&mut self, call: &Call, at_leader: bool) -> StepResult<Result<KeyRead, LostRange>> {
         let (found, seen) = self.fetch(call, at_leader)?;
         self.user(call).seen = seen;
         Ok(self.accept(call, found))
@@ -77,12 +77,12 @@ impl Run<'_> {
         &mut self,
         seen: &mut Token,
         keys: &[&str],
-    ) -> StepResult<Result<Vec<Found>, LostRange>> {
+    ) -> StepResult<Result<Vec<KeyRead>, LostRange>> {
         let early = match self.read_keys(&mut seen.clone(), keys, Read::session())? {
             Ok(early) => early,
             lost => return Ok(lost),
         };
-        match self.session_read(seen, A, Read::leader_first())? {
+        match self.session_read(seen, KEY_A, Read::leader_first())? {
             Ok(newest) if self.rules.may_use_early_read(early[0].at, newest.at) => {
                 seen.record_read(early[0].at);
                 Ok(Ok(early))
@@ -113,7 +113,7 @@ impl Run<'_> {
         Ok((found, seen))
     }
 
-    fn accept(&mut self, call: &Call, found: Result<Found, LostRange>) -> Result<Found, LostRange> {
+    fn accept(&mut self, call: &Call, found: Result<KeyRead, LostRange>) -> Result<KeyRead, LostRange> {
         match &found {
             Ok(found) => self.observe(call, Observation::Read(found.at)),
             Err(range) => self.observe(call, Observation::Lost(*range)),
@@ -126,7 +126,7 @@ impl Run<'_> {
         token: &mut Token,
         key: &str,
         read: Read,
-    ) -> StepResult<Result<Found, LostRange>> {
+    ) -> StepResult<Result<KeyRead, LostRange>> {
         Ok(self
             .read_keys(token, &[key], read)?
             .map(|mut found| found.remove(0)))
@@ -138,7 +138,7 @@ impl Run<'_> {
         token: &mut Token,
         keys: &[&str],
         mut read: Read,
-    ) -> StepResult<Result<Vec<Found>, LostRange>> {
+    ) -> StepResult<Result<Vec<KeyRead>, LostRange>> {
         let mut first = None;
         let reply = loop {
             let reply = self.ask(match keys {
@@ -157,10 +157,10 @@ impl Run<'_> {
         Ok(match reply {
             Some(Reply::Value {
                 at, version, value, ..
-            }) => Ok(vec![Found { at, version, value }]),
+            }) => Ok(vec![KeyRead { at, version, value }]),
             Some(Reply::Values { found, at }) => Ok(Vec::from_iter(found.into_iter().map(|found| {
                 let (version, value) = found.map(|it| (it.version, it.value)).unzip();
-                Found { at, version, value }
+                KeyRead { at, version, value }
             }))),
             Some(Reply::Lost(range)) => Err(range),
             _ => unreachable!("the partition refuses nothing"),
