@@ -51,7 +51,7 @@ pub fn run(seed: &Seed, left_out: &LeftOut) -> anyhow::Result<Run> {
     let record = DataDir::in_memory(None)?;
     let work = || simulate(seed, left_out, record.path());
     let (plan, ended) = watchdog::watch(&seed.command(left_out), record.path(), work);
-    examine(plan, ended, record.path())
+    check_run(plan, ended, record.path())
 }
 
 /// Runs the cluster of a seed. Its nodes write their event logs to `record`.
@@ -66,7 +66,7 @@ pub fn simulate(seed: &Seed, left_out: &LeftOut, record: &Path) -> (Plan, Ended)
 }
 
 /// Checks the result of a run: what the clients were answered, and what the nodes have recorded.
-pub(crate) fn examine(plan: Plan, ended: Ended, record: &Path) -> anyhow::Result<Run> {
+pub(crate) fn check_run(plan: Plan, ended: Ended, record: &Path) -> anyhow::Result<Run> {
     let Ended {
         history,
         read_back,
@@ -123,7 +123,7 @@ pub(crate) fn examine(plan: Plan, ended: Ended, record: &Path) -> anyhow::Result
 
 /// The nodes whose disks go back to an earlier state.
 pub fn restored(faults: &[Fault]) -> Vec<NodeId> {
-    let old_disks = faults.iter().filter(|fault| fault.kind.goes_back());
+    let old_disks = faults.iter().filter(|fault| fault.kind.may_roll_back_disk());
     old_disks.map(|fault| NodeId(fault.machine as u8)).collect()
 }
 
@@ -132,11 +132,11 @@ pub fn restored(faults: &[Fault]) -> Vec<NodeId> {
 /// # Errors
 /// As [`run`].
 pub fn run_twice(seed: &Seed, left_out: &LeftOut) -> anyhow::Result<Run> {
-    Ok(compared(run(seed, left_out)?, &run(seed, left_out)?))
+    Ok(check_determinism(run(seed, left_out)?, &run(seed, left_out)?))
 }
 
 /// Returns the first run, with a violation added if the second one differs.
-fn compared(mut first: Run, second: &Run) -> Run {
+fn check_determinism(mut first: Run, second: &Run) -> Run {
     if first.checksum != second.checksum {
         let one = first.checksum;
         let other = second.checksum;
@@ -210,7 +210,7 @@ mod tests {
         };
         // Nobody has recorded anything there, so there is nothing that could be valid.
         let record = tempfile::tempdir().unwrap();
-        let run = examine(Run::with_violations(&[]).plan, ended, record.path()).unwrap();
+        let run = check_run(Run::with_violations(&[]).plan, ended, record.path()).unwrap();
         let [problem, invalid] = &run.violations[..] else {
             panic!("{:?}", run.violations)
         };
@@ -226,7 +226,7 @@ mod tests {
         let record = DataDir::in_memory(None).unwrap();
         let (plan, ended) = simulate(&Seed::new(1).web(), &LeftOut::new(), record.path());
         let requests = ended.history.web_requests();
-        assert_eq!(examine(plan, ended, record.path()).unwrap().violations, [""; 0]);
+        assert_eq!(check_run(plan, ended, record.path()).unwrap().violations, [""; 0]);
         assert!(requests.iter().any(|it| it.answer == WebAnswer::Missing));
     }
 
@@ -236,7 +236,7 @@ mod tests {
             checksum,
             ..Run::with_violations(&[])
         };
-        assert!(compared(run(1), &run(1)).violations.is_empty());
-        assert_eq!(compared(run(1), &run(2)).violations.len(), 1);
+        assert!(check_determinism(run(1), &run(1)).violations.is_empty());
+        assert_eq!(check_determinism(run(1), &run(2)).violations.len(), 1);
     }
 }

@@ -15,9 +15,9 @@ use std::time::{Duration, Instant};
 
 /// How many seeds are chosen at a time. What they reach decides the next batch, so the search does not depend
 /// on the number of threads. The first seed of each batch is run twice, and compared.
-const BATCH: usize = 64;
+const SEEDS_PER_BATCH: usize = 64;
 /// How many times a run may be continued.
-const CONTINUED_MAX: usize = 3;
+const CONTINUATIONS_MAX: usize = 3;
 /// One in this many seeds has lasting faults.
 const LASTING_ONE_IN: u64 = 3;
 
@@ -94,7 +94,7 @@ pub fn search_with(
     let progress = ParallelProgress::new(numbers.len(), "seeds");
     let mut findings = Findings::default();
     let mut interesting: Vec<Seed> = Vec::new();
-    for batch in numbers.chunks(BATCH) {
+    for batch in numbers.chunks(SEEDS_PER_BATCH) {
         let choose = |(place, number): (usize, &u64)| match interesting.len() {
             0 => Seed::new(*number),
             _ if place % 2 == 0 => Seed::new(*number),
@@ -103,7 +103,7 @@ pub fn search_with(
         let seeds: Vec<Seed> = batch.iter().enumerate().map(choose).map(mode).collect();
         for run in run_all(&seeds, left_out, findings.runs, false, &progress)? {
             let is_new = findings.add(run.0);
-            if is_new && run.1.is_planned() && run.1.numbers().len() <= CONTINUED_MAX {
+            if is_new && run.1.is_planned() && run.1.numbers().len() <= CONTINUATIONS_MAX {
                 interesting.push(run.1);
             }
         }
@@ -146,7 +146,7 @@ fn run_all(
             }
             let seed = &seeds[place];
             let mut run = match place {
-                _ if place.is_multiple_of(BATCH) => run_twice(seed, left_out),
+                _ if place.is_multiple_of(SEEDS_PER_BATCH) => run_twice(seed, left_out),
                 _ => run(seed, left_out),
             };
             match &mut run {

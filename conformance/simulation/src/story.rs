@@ -30,7 +30,11 @@ pub fn events(run: &Run) -> Vec<Event<'_>> {
         }
     };
     let operation = |operation: &'_ Operation| operation.to_string();
-    let is_reported = |text: &String| reported(run).iter().any(|violation| violation.contains(text));
+    let is_reported = |text: &String| {
+        reported_violations(run)
+            .iter()
+            .any(|violation| violation.contains(text))
+    };
     let operations = run.history.iter().map(|one| (one, operation(one)));
     let operations = operations.filter(|(_, text)| is_reported(text));
     let operations = operations.map(|(operation, text)| Event {
@@ -54,7 +58,7 @@ pub fn events(run: &Run) -> Vec<Event<'_>> {
     events
 }
 
-fn reported(run: &Run) -> &[String] {
+fn reported_violations(run: &Run) -> &[String] {
     &run.violations[..run.violations.len().min(VIOLATIONS_MAX)]
 }
 
@@ -64,11 +68,11 @@ pub fn story(run: &Run, left_out: &LeftOut) -> String {
         true => format!("Seed {seed} keeps every guarantee.\n\n"),
         false => format!("Seed {seed} fails.\n\n"),
     };
-    for violation in reported(run) {
+    for violation in reported_violations(run) {
         text += violation;
         text += "\n\n";
     }
-    let more = run.violations.len() - reported(run).len();
+    let more = run.violations.len() - reported_violations(run).len();
     if more > 0 {
         let _ = writeln!(text, "... and {more} more\n");
     }

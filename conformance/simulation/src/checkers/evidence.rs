@@ -15,7 +15,7 @@ pub struct Evidence<'a> {
     /// Entries that an answer called lost.
     pub lost: Vec<(Partition, LostRange, &'a Operation)>,
     /// What the answers have shown of each key.
-    pub views: Vec<View<'a>>,
+    pub views: Vec<KeyView<'a>>,
     /// The known committed changes of each key, by log index.
     pub changes: BTreeMap<&'a Bytes, BTreeMap<Index, (&'a Op, &'a Operation)>>,
     /// The entry of each write that is known to be in a log, by the number of its operation.
@@ -31,7 +31,7 @@ pub struct Evidence<'a> {
 
 /// What an answer says about one key: its version in the state after the entry at `index`.
 #[derive(Clone, Copy)]
-pub struct View<'a> {
+pub struct KeyView<'a> {
     pub key: &'a Bytes,
     pub version: Option<EntryId>,
     /// `None` if the key does not exist, or if the answer names only its version.
@@ -68,7 +68,7 @@ impl<'a> Evidence<'a> {
         for operation in operations {
             evidence.add_answer(operation);
         }
-        evidence.find_entries();
+        evidence.infer_write_entries();
         evidence.find_changes();
         evidence.undecided = operations
             .iter()
@@ -111,7 +111,7 @@ impl<'a> Evidence<'a> {
                 let version = got.version;
                 let value = got.value.as_ref();
                 let index = got.at.index;
-                self.views.push(View {
+                self.views.push(KeyView {
                     key,
                     version,
                     value,
@@ -137,7 +137,7 @@ impl<'a> Evidence<'a> {
                         .find(|(found, _)| found == key)
                         .map(|(_, found)| found);
                     let (version, value) = found.map(|found| (found.version, &found.value)).unzip();
-                    View {
+                    KeyView {
                         key,
                         version,
                         value,
@@ -175,7 +175,7 @@ impl<'a> Evidence<'a> {
         index: Index,
         operation: &'a Operation,
     ) {
-        self.views.push(View {
+        self.views.push(KeyView {
             key,
             version,
             value: None,
@@ -186,7 +186,7 @@ impl<'a> Evidence<'a> {
 
     /// Finds the entries of writes whose clients do not know them. Each value is unique, so a read of the
     /// value identifies the entry of its write.
-    fn find_entries(&mut self) {
+    fn infer_write_entries(&mut self) {
         for view in &self.views {
             self.committed.extend(
                 view.version
@@ -276,9 +276,9 @@ impl<'a> Evidence<'a> {
 
     /// Whether undecided writes may have removed the key, at once or by their TTL. Each is executed once at most, so it
     /// explains one disappearance.
-    pub fn may_be_removed(&self, view: &View<'_>) -> bool {
+    pub fn may_be_removed(&self, view: &KeyView<'_>) -> bool {
         let removals = self
-            .undecided(view.key, view.index)
+            .undecided_changes(view.key, view.index)
             .filter(|op| matches!(op, Op::Delete { .. } | Op::PutWithTtl { .. }));
         let last_change = |index| self.last_change(view.key, index);
         let own = last_change(view.index).map(|(index, ..)| index);
@@ -299,7 +299,7 @@ impl<'a> Evidence<'a> {
     }
 
     /// The changes of `key` by undecided writes that may be in the log up to `index`.
-    pub fn undecided(&self, key: &Bytes, index: Index) -> impl Iterator<Item = &'a Op> {
+    pub fn undecided_changes(&self, key: &Bytes, index: Index) -> impl Iterator<Item = &'a Op> {
         let writes = self.undecided.iter().filter(move |(first, _)| *first <= index);
         let ops = writes.filter_map(|&(_, operation)| Some(&transaction(operation)?.ops));
         ops.flatten().filter(move |op| op.key() == key)

@@ -1,15 +1,21 @@
 //! A write is executed once, however often it had to be sent. If its client was told that nothing was changed, it is
 //! not executed at all.
 
-use super::evidence::{Evidence, View, transaction};
+use super::evidence::{Evidence, KeyView, transaction};
 use crate::history::{Answer, Operation};
 use crate::workload::LIST_END;
 use katakv_client::client::{Bytes, Error, Index, Op};
 
 pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
-    let counters = evidence.changes.keys().flat_map(|key| counter(evidence, key));
-    let lists = evidence.views.iter().filter_map(|view| list(evidence, view));
-    values(evidence)
+    let counters = evidence
+        .changes
+        .keys()
+        .flat_map(|key| check_counter(evidence, key));
+    let lists = evidence
+        .views
+        .iter()
+        .filter_map(|view| check_list(evidence, view));
+    check_unique_versions(evidence)
         .into_iter()
         .chain(counters)
         .chain(lists)
@@ -17,7 +23,7 @@ pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
 }
 
 /// Checks that each value has only one version, that of its write. No two writes have the same value.
-fn values(evidence: &Evidence<'_>) -> Vec<String> {
+fn check_unique_versions(evidence: &Evidence<'_>) -> Vec<String> {
     let mut violations = Vec::new();
     for view in &evidence.views {
         let (Some(version), Some(value)) = (view.version, view.value) else {
@@ -50,7 +56,7 @@ fn values(evidence: &Evidence<'_>) -> Vec<String> {
 
 /// Checks that a counter's value is the sum of the increments before it: all known ones, and perhaps some
 /// undecided ones.
-fn counter(evidence: &Evidence<'_>, key: &Bytes) -> Vec<String> {
+fn check_counter(evidence: &Evidence<'_>, key: &Bytes) -> Vec<String> {
     let mut numbers: Vec<(Index, i64, &Operation)> = Vec::new();
     for view in evidence.views.iter().filter(|view| view.key == key) {
         let number = view
@@ -82,7 +88,7 @@ fn counter(evidence: &Evidence<'_>, key: &Bytes) -> Vec<String> {
     for (index, number, operation) in numbers {
         let changes = evidence.changes[key].range(..=index);
         let known: i64 = changes.map(|(_, (op, _))| by(op)).sum();
-        let undecided: i64 = evidence.undecided(key, index).map(by).sum();
+        let undecided: i64 = evidence.undecided_changes(key, index).map(by).sum();
         if !(unexplained..=undecided).contains(&(number - known)) {
             violations.push(format!(
                 "{key} is {number}. The known increments make {known}, the undecided ones {unexplained} to {undecided}:\n  \
@@ -96,7 +102,7 @@ fn counter(evidence: &Evidence<'_>, key: &Bytes) -> Vec<String> {
 
 /// Checks that a list has the value of each earlier extension once: all known ones, in their order, and
 /// perhaps some undecided ones.
-fn list(evidence: &Evidence<'_>, view: &View<'_>) -> Option<String> {
+fn check_list(evidence: &Evidence<'_>, view: &KeyView<'_>) -> Option<String> {
     let list = view.value.filter(|value| value.ends_with(LIST_END))?;
     let added = |op: &Op| match op {
         Op::Extend { value, .. } => Some(value.clone()),
@@ -105,7 +111,7 @@ fn list(evidence: &Evidence<'_>, view: &View<'_>) -> Option<String> {
     let changes = evidence.changes[view.key].range(..=view.index);
     let mut known = changes.filter_map(|(_, (op, _))| added(op)).peekable();
     let mut undecided: Vec<Bytes> = evidence
-        .undecided(view.key, view.index)
+        .undecided_changes(view.key, view.index)
         .filter_map(added)
         .collect();
     let key = view.key;

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 /// How long a fault may still have effects after its end, while packets are resent and clocks are compared
 /// again.
-const AFTERMATH: Duration = Duration::from_secs(1);
+const FAULT_AFTEREFFECTS_MAX: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, Debug)]
 pub struct Excuses<'a> {
@@ -30,20 +30,21 @@ pub struct Excuses<'a> {
 impl Excuses<'_> {
     /// The largest error of the time between `from` and `to`. Several clocks may be wrong together, and the
     /// time in a log stays ahead until the clocks have caught up. One clock that stays wrong excuses nothing.
-    pub(super) fn drift(&self, from: Duration, to: Duration) -> Duration {
+    pub(super) fn clock_drift_max(&self, from: Duration, to: Duration) -> Duration {
         let error = |fault: &Fault| {
             let ahead = fault.clock_ahead(fault.ends);
-            (fault.begins <= to && from <= fault.ends + ahead + AFTERMATH).then_some(ahead)
+            (fault.begins <= to && from <= fault.ends + ahead + FAULT_AFTEREFFECTS_MAX).then_some(ahead)
         };
         self.drift + self.faults.iter().filter_map(error).sum::<Duration>()
     }
 
     /// The longest time for which a leader can be held up between `from` and `to`.
-    pub(super) fn late(&self, from: Duration, to: Duration) -> Duration {
+    pub(super) fn leader_delay_max(&self, from: Duration, to: Duration) -> Duration {
         let lasting = self.lasting.map_or(&[][..], |(_, faults)| faults);
         let ending = self.faults.iter().map(|fault| (fault, fault.ends - fault.begins));
-        let outages = ending.chain(lasting.iter().map(|fault| (fault, service::BOUND)));
-        let felt = outages.filter(|(fault, _)| fault.begins <= to && from <= fault.ends + AFTERMATH);
+        let outages = ending.chain(lasting.iter().map(|fault| (fault, service::FAULT_DELAY_MAX)));
+        let felt =
+            outages.filter(|(fault, _)| fault.begins <= to && from <= fault.ends + FAULT_AFTEREFFECTS_MAX);
         self.late + felt.map(|(_, outage)| outage).sum::<Duration>()
     }
 
@@ -57,13 +58,13 @@ impl Excuses<'_> {
             .filter(|fault| fault.kind == FaultKind::Move);
         let node = usize::from(node.0);
         moves.any(|fault| {
-            let leaves = fault.machine == node || fault.other == node && fault.is_undone_after().is_some();
+            let leaves = fault.machine == node || fault.other == node && fault.undo_delay().is_some();
             fault.third == usize::from(partition.0) && leaves
         })
     }
 
     /// Whether `node` may have lost what it had on its disk at `time`.
-    pub(super) fn has_lost(&self, node: NodeId, time: Duration) -> bool {
+    pub(super) fn may_have_lost_data(&self, node: NodeId, time: Duration) -> bool {
         let mut losses = self.faults.iter().filter(|fault| fault.kind.loses_data());
         losses.any(|fault| fault.machine == usize::from(node.0) && time <= fault.ends)
     }

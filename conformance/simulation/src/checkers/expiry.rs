@@ -2,7 +2,7 @@
 //!
 //! A linearizable read must not find a key that is long overdue. Other reads may show an old state.
 
-use super::evidence::{Evidence, View};
+use super::evidence::{Evidence, KeyView};
 use crate::history::{Read, Request};
 use katakv_client::client::Op;
 use std::time::Duration;
@@ -15,8 +15,8 @@ pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
         .collect()
 }
 
-fn contradiction(evidence: &Evidence<'_>, view: &View<'_>) -> Option<String> {
-    let View {
+fn contradiction(evidence: &Evidence<'_>, view: &KeyView<'_>) -> Option<String> {
+    let KeyView {
         key,
         version,
         index,
@@ -29,8 +29,8 @@ fn contradiction(evidence: &Evidence<'_>, view: &View<'_>) -> Option<String> {
     let ttl = Duration::from_millis(*ttl_ms);
     let from = write.began.time;
     let to = operation.ended?.time;
-    let drift = evidence.excuses.drift(from, to);
-    let late = evidence.excuses.late(from, to);
+    let drift = evidence.excuses.clock_drift_max(from, to);
+    let late = evidence.excuses.leader_delay_max(from, to);
     let Some(version) = version else {
         let is_early = operation.ended?.time + drift < write.began.time + ttl;
         return (is_early && !evidence.may_be_removed(view))

@@ -12,9 +12,12 @@ pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
     let places: Vec<_> = evidence
         .operations
         .iter()
-        .filter_map(|operation| Some((operation, place(evidence, operation)?)))
+        .filter_map(|operation| Some((operation, log_position(evidence, operation)?)))
         .collect();
-    let mut ended: Vec<_> = places.iter().filter(|(operation, _)| counts(operation)).collect();
+    let mut ended: Vec<_> = places
+        .iter()
+        .filter(|(operation, _)| orders_later_operations(operation))
+        .collect();
     ended.sort_by_key(|(operation, _)| operation.ended);
     let mut ended = ended.into_iter().peekable();
     let mut last: BTreeMap<Partition, (EntryId, &Operation)> = BTreeMap::new();
@@ -44,7 +47,7 @@ pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
 }
 
 /// The log position of a linearizable read or of a committed write.
-fn place(evidence: &Evidence<'_>, operation: &Operation) -> Option<(Partition, EntryId)> {
+fn log_position(evidence: &Evidence<'_>, operation: &Operation) -> Option<(Partition, EntryId)> {
     match (&operation.request, &operation.answer) {
         (
             Request::Get {
@@ -63,7 +66,7 @@ fn place(evidence: &Evidence<'_>, operation: &Operation) -> Option<(Partition, E
 }
 
 /// Whether operations that begin after `operation` has ended must come after it in the log.
-fn counts(operation: &Operation) -> bool {
+fn orders_later_operations(operation: &Operation) -> bool {
     let is_kept = !matches!(
         operation.request,
         Request::Write {

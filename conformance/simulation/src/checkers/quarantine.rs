@@ -20,7 +20,9 @@ pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
             (&operation.request, &operation.answer)
             && let partition = partition(transaction)
             && evidence.fate(partition, written.at) == Fate::Truncated
-            && !evidence.excuses.has_lost(written.node, operation.began.time)
+            && !evidence
+                .excuses
+                .may_have_lost_data(written.node, operation.began.time)
             && !evidence.excuses.may_have_left(written.node, partition)
             && kept
                 .get(&partition)

@@ -6,7 +6,7 @@
 //! command comes before which. One order explains them all, unless these constraints form a cycle.
 
 use super::Excuses;
-use crate::history::{RedisOperation, Touch};
+use crate::history::{KeyAccess, RedisOperation};
 use crate::plan::{Fault, FaultKind};
 use katakv_client::client::Partition;
 use std::collections::{BTreeMap, VecDeque};
@@ -14,7 +14,7 @@ use std::time::Duration;
 
 pub fn check(operations: &[RedisOperation], excuses: Excuses<'_>) -> Vec<String> {
     let broken = |guarantee: &str, why: String| format!("broken: for clients of Redis, {guarantee}\n{why}");
-    let cycle = cycle(operations).map(|cycle| {
+    let cycle = find_order_cycle(operations).map(|cycle| {
         let lines: Vec<String> = cycle
             .iter()
             .map(|number| operations[*number].to_string())
@@ -25,7 +25,7 @@ pub fn check(operations: &[RedisOperation], excuses: Excuses<'_>) -> Vec<String>
         );
         broken("commands happen in one order", why)
     });
-    let twice = executed_twice(operations).map(|why| broken("a command is executed once", why));
+    let twice = find_double_execution(operations).map(|why| broken("a command is executed once", why));
     let refused = operations.iter().filter(|operation| match &operation.answer {
         Some((_, Err(why))) if why.starts_with("ERR") => true,
         Some((_, Err(_))) => excuses
@@ -34,7 +34,7 @@ pub fn check(operations: &[RedisOperation], excuses: Excuses<'_>) -> Vec<String>
         _ => false,
     });
     let refused = refused.map(|operation| broken("a healthy majority serves", format!("  {operation}")));
-    let late = begun_late(operations, |from, to| may_look_late(excuses, from, to));
+    let late = find_late_increment(operations, |from, to| may_look_late(excuses, from, to));
     let late = late.map(|why| broken("an abandoned pipeline ends", why));
     cycle
         .into_iter()
@@ -70,7 +70,7 @@ fn may_look_late(excuses: Excuses<'_>, from: Duration, to: Duration) -> bool {
         lasting,
         ..excuses
     }
-    .late(from, to)
+    .leader_delay_max(from, to)
     .is_zero()
 }
 
@@ -79,12 +79,13 @@ fn may_look_late(excuses: Excuses<'_>, from: Duration, to: Duration) -> bool {
 ///
 /// As the manual says, the one write of an abandoned pipeline that is under way may take effect. A previous
 /// increment that a full disk has refused is excused, because it is missing without being under way.
-fn begun_late(
+fn find_late_increment(
     operations: &[RedisOperation],
     is_excused: impl Fn(Duration, Duration) -> bool,
 ) -> Option<String> {
     let reads = |key: &str, number| {
-        let finds = |read: &&RedisOperation| numbers(read).any(|found| found == (key, number, false));
+        let finds =
+            |read: &&RedisOperation| observed_numbers(read).any(|found| found == (key, number, false));
         Vec::from_iter(operations.iter().filter(finds))
     };
     operations.windows(2).find_map(|pair| {
@@ -96,7 +97,7 @@ fn begun_late(
             let adders = operations
                 .iter()
                 .filter(|other| other.command.touches.contains(touch));
-            (touch.1 == Touch::Adds && adders.count() == 1).then_some(touch.0.as_str())
+            (touch.1 == KeyAccess::Adds && adders.count() == 1).then_some(touch.0.as_str())
         });
         let (before, key) = before.zip(key).filter(|(one, other)| {
             Partition::of_key(one.as_bytes()) != Partition::of_key(other.as_bytes())
@@ -111,7 +112,7 @@ fn begun_late(
 
 /// For each key of an answered operation: the key, the number that the operation has read or written, and
 /// whether it has written that number.
-fn numbers(operation: &RedisOperation) -> impl Iterator<Item = (&str, i64, bool)> {
+fn observed_numbers(operation: &RedisOperation) -> impl Iterator<Item = (&str, i64, bool)> {
     let answer = operation
         .answer
         .as_ref()
@@ -119,16 +120,16 @@ fn numbers(operation: &RedisOperation) -> impl Iterator<Item = (&str, i64, bool)
     let touches = operation.command.touches.iter().enumerate();
     touches.filter_map(move |(place, (key, touch))| {
         let number = match touch {
-            Touch::Sets(number) => answer.and(Some(number)),
-            Touch::Reads | Touch::Adds => answer?.get(place),
+            KeyAccess::Sets(number) => answer.and(Some(number)),
+            KeyAccess::Reads | KeyAccess::Adds => answer?.get(place),
         };
-        Some((key.as_str(), *number?, *touch != Touch::Reads))
+        Some((key.as_str(), *number?, *touch != KeyAccess::Reads))
     })
 }
 
 /// Finds a number that two operations have written, or that exceeds the count of the increments that may have
 /// happened.
-fn executed_twice(operations: &[RedisOperation]) -> Option<String> {
+fn find_double_execution(operations: &[RedisOperation]) -> Option<String> {
     let mut additions: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
     for operation in operations {
         let is_refused = matches!(&operation.answer, Some((_, Err(why))) if !why.starts_with("UNKNOWN"));
@@ -136,7 +137,7 @@ fn executed_twice(operations: &[RedisOperation]) -> Option<String> {
             .command
             .touches
             .iter()
-            .filter(|(_, touch)| *touch == Touch::Adds)
+            .filter(|(_, touch)| *touch == KeyAccess::Adds)
         {
             additions
                 .entry(key)
@@ -149,7 +150,7 @@ fn executed_twice(operations: &[RedisOperation]) -> Option<String> {
         let Some((ended, _)) = operation.answer else {
             continue;
         };
-        for (key, number, has_made) in numbers(operation) {
+        for (key, number, has_made) in observed_numbers(operation) {
             if has_made && let Some(other) = makers.insert((key, number), operation) {
                 return Some(format!(
                     "both have made {key} {number}:\n  {other}\n  {operation}"
@@ -169,7 +170,7 @@ fn executed_twice(operations: &[RedisOperation]) -> Option<String> {
 }
 
 /// Finds a cycle: operations of which each must come before the next one, and the last one before the first.
-fn cycle(operations: &[RedisOperation]) -> Option<Vec<usize>> {
+fn find_order_cycle(operations: &[RedisOperation]) -> Option<Vec<usize>> {
     // In each of these orders, an operation has a start and an end position. It comes before every operation
     // whose start is higher than its end.
     let mut orders: BTreeMap<_, Vec<(usize, [i64; 2])>> = BTreeMap::new();
@@ -180,7 +181,7 @@ fn cycle(operations: &[RedisOperation]) -> Option<Vec<usize>> {
         let mut add = |order, places| orders.entry(order).or_default().push((number, places));
         add(("time", 0), [operation.began.order as i64, ended.order as i64]);
         add(("pipeline", operation.pipeline), [number as i64; 2]);
-        for (key, value, has_made) in numbers(operation) {
+        for (key, value, has_made) in observed_numbers(operation) {
             add((key, 0), [2 * value + i64::from(!has_made); 2]);
         }
     }
@@ -244,7 +245,7 @@ mod tests {
     use super::*;
     use crate::history::{History, RedisCommand};
 
-    fn command(key: &str, touch: Touch) -> RedisCommand {
+    fn command(key: &str, touch: KeyAccess) -> RedisCommand {
         let (requests, touches) = (Vec::new(), vec![(key.to_owned(), touch)]);
         RedisCommand { requests, touches }
     }
@@ -252,8 +253,11 @@ mod tests {
     /// A reader's pipeline gets these answers for a, b and a, while another one sets a and then b to 1.
     fn pipeline(answers: [i64; 3]) -> Vec<RedisOperation> {
         let history = History::default();
-        history.begin_pipeline(1, ["a", "b", "a"].map(|key| command(key, Touch::Reads)).into());
-        history.begin_pipeline(2, ["a", "b"].map(|key| command(key, Touch::Sets(1))).into());
+        history.begin_pipeline(
+            1,
+            ["a", "b", "a"].map(|key| command(key, KeyAccess::Reads)).into(),
+        );
+        history.begin_pipeline(2, ["a", "b"].map(|key| command(key, KeyAccess::Sets(1))).into());
         for (number, answer) in answers.into_iter().chain([0, 0]).enumerate() {
             history.end_command(number, Ok(vec![answer]));
         }
@@ -263,9 +267,9 @@ mod tests {
     #[test]
     fn a_pipeline_that_goes_back_in_time_is_a_circle() {
         for answers in [[0, 0, 0], [0, 0, 1], [0, 1, 1], [1, 0, 1]] {
-            assert_eq!(cycle(&pipeline(answers)), None, "{answers:?}");
+            assert_eq!(find_order_cycle(&pipeline(answers)), None, "{answers:?}");
         }
-        assert_eq!(cycle(&pipeline([0, 1, 0])), Some(vec![2, 3, 4, 1]));
+        assert_eq!(find_order_cycle(&pipeline([0, 1, 0])), Some(vec![2, 3, 4, 1]));
     }
 
     #[test]
@@ -292,7 +296,7 @@ mod tests {
             ("{a}b", [0, 1], 700, false, false),
         ] {
             let history = History::default();
-            for touch in [Touch::Adds, Touch::Reads] {
+            for touch in [KeyAccess::Adds, KeyAccess::Reads] {
                 history.begin_pipeline(1, ["a", second].map(|key| command(key, touch)).into());
             }
             history.abandon_pipeline(0);
@@ -302,11 +306,14 @@ mod tests {
             let mut operations = history.redis_operations();
             operations[2].began.time =
                 operations[0].abandoned.unwrap().time + Duration::from_millis(after_ms);
-            let found = begun_late(&operations, |_, _| is_excused);
+            let found = find_late_increment(&operations, |_, _| is_excused);
             assert_eq!(found.is_some(), is_late, "{second} {answers:?} {after_ms}");
             for (refused, is_late) in [(1, is_late), (0, false)] {
                 operations[refused].lacks_space = true;
-                assert_eq!(begun_late(&operations, |_, _| is_excused).is_some(), is_late);
+                assert_eq!(
+                    find_late_increment(&operations, |_, _| is_excused).is_some(),
+                    is_late
+                );
             }
         }
     }
@@ -346,7 +353,7 @@ mod tests {
 
     #[test]
     fn answers_one_after_the_other_count_each_addition_once() {
-        use Touch::{Adds, Reads};
+        use KeyAccess::{Adds, Reads};
         for (answers, is_circle, is_twice) in [
             ([(Adds, 1), (Reads, 1)], false, false),
             ([(Adds, 1), (Reads, 0)], true, false),
@@ -360,8 +367,8 @@ mod tests {
             }
             let operations = history.redis_operations();
             let found = (
-                cycle(&operations).is_some(),
-                executed_twice(&operations).is_some(),
+                find_order_cycle(&operations).is_some(),
+                find_double_execution(&operations).is_some(),
             );
             assert_eq!(found, (is_circle, is_twice), "{answers:?}");
         }

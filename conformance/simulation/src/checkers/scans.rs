@@ -14,7 +14,7 @@ pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
             keys_max,
         } = &operation.request
             && let Some(Ok(Answer::Page(page))) = &operation.answer
-            && let Some(problem) = problem(prefix, cursor.as_ref(), *keys_max, page)
+            && let Some(problem) = page_violation(prefix, cursor.as_ref(), *keys_max, page)
         {
             violations.push(format!("{problem}:\n  {operation}"));
         }
@@ -22,7 +22,7 @@ pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
     violations
 }
 
-fn problem(
+fn page_violation(
     prefix: &[u8],
     cursor: Option<&Cursor>,
     keys_max: u32,

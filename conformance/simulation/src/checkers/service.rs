@@ -1,5 +1,6 @@
 //! Checks that a healthy majority serves. While one node has a lasting fault and the others are healthy,
-//! every operation succeeds within [`BOUND`], and no session reads a state that is older than that bound.
+//! every operation succeeds within [`FAULT_DELAY_MAX`], and no session reads a state that is older than
+//! that bound.
 
 use super::evidence::{Evidence, partition};
 use crate::history::{Answer, Operation, Read, Request};
@@ -8,7 +9,7 @@ use katakv_client::client::{AckLevel, Error, Partition};
 use std::time::Duration;
 
 /// How long a fault may hold up an operation.
-pub const BOUND: Duration = Duration::from_secs(3);
+pub const FAULT_DELAY_MAX: Duration = Duration::from_secs(3);
 
 pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
     let checked = evidence.operations.iter();
@@ -40,7 +41,7 @@ fn deadline(evidence: &Evidence<'_>, operation: &Operation) -> Option<Duration> 
         .iter()
         .filter(|fault| fault.kind != FaultKind::Move)
         .map(|fault| fault.begins);
-    let deadline = onset.filter(|begins| *begins <= ended).max()?.max(began) + BOUND;
+    let deadline = onset.filter(|begins| *begins <= ended).max()?.max(began) + FAULT_DELAY_MAX;
     (calm_since <= began && deadline <= faults[0].ends).then_some(deadline)
 }
 
@@ -50,11 +51,14 @@ fn deadline(evidence: &Evidence<'_>, operation: &Operation) -> Option<Duration> 
 fn may_lack_an_id(evidence: &Evidence<'_>, operation: &Operation) -> bool {
     let faults = evidence.excuses.lasting.map_or(&[][..], |(_, faults)| faults);
     let began = operation.began.time;
-    let is_given_up_at_once = operation.ended.is_some_and(|ended| ended.time < began + BOUND);
+    let is_given_up_at_once = operation
+        .ended
+        .is_some_and(|ended| ended.time < began + FAULT_DELAY_MAX);
     let may_interfere = |fault: &&Fault| {
         // These faults end their node's process repeatedly, at any time.
         let recurs = matches!(fault.kind, FaultKind::FailingDisk | FaultKind::DamagedTable);
-        fault.begins.abs_diff(began) < BOUND || (recurs && fault.is_active(began) && is_given_up_at_once)
+        fault.begins.abs_diff(began) < FAULT_DELAY_MAX
+            || (recurs && fault.is_active(began) && is_given_up_at_once)
     };
     matches!(
         operation.request,
@@ -88,7 +92,7 @@ fn missed_write<'a>(evidence: &Evidence<'a>, read: &Operation) -> Option<&'a Ope
                 if partition(transaction) == Partition::of_key(key)
                     && written.at.index > got.at.index
                     && deadline(evidence, write).is_some()
-                    && ended.time + BOUND < read.began.time
+                    && ended.time + FAULT_DELAY_MAX < read.began.time
         )
     })
 }

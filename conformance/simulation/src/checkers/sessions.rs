@@ -8,10 +8,10 @@ use katakv_client::client::{EntryId, Error, Fate, Partition};
 use std::collections::BTreeMap;
 
 /// The entries that a session has seen of each partition, each with the operation that showed it.
-type Seen<'a> = BTreeMap<(Partition, EntryId), &'a Operation>;
+type SeenEntries<'a> = BTreeMap<(Partition, EntryId), &'a Operation>;
 
 pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
-    let mut sessions: BTreeMap<u32, Seen<'_>> = BTreeMap::new();
+    let mut sessions: BTreeMap<u32, SeenEntries<'_>> = BTreeMap::new();
     let mut violations = Vec::new();
     let mut operations: Vec<&Operation> = evidence.operations.iter().collect();
     operations.sort_by_key(|operation| operation.ended);
@@ -19,7 +19,7 @@ pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
         let Some(answer) = &operation.answer else { continue };
         let other = match operation.request {
             Request::Merge { other, .. } => sessions.get(&other).cloned().unwrap_or_default(),
-            _ => Seen::new(),
+            _ => SeenEntries::new(),
         };
         let seen = sessions.entry(operation.session).or_default();
         let is_truncated =
@@ -32,7 +32,7 @@ pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
                 _,
             ) => {}
             (Request::Get { key, .. }, Ok(Answer::Value(got))) => {
-                violations.extend(read(
+                violations.extend(check_read(
                     seen,
                     Partition::of_key(key),
                     got.at,
@@ -41,7 +41,7 @@ pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
                 ));
             }
             (Request::Scan { .. }, Ok(Answer::Page(page))) => {
-                violations.extend(read(seen, page.partition, page.at, operation, is_truncated));
+                violations.extend(check_read(seen, page.partition, page.at, operation, is_truncated));
             }
             (Request::Write { transaction, .. }, answer) => {
                 let at = match answer {
@@ -50,7 +50,7 @@ pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
                     _ => None,
                 };
                 let of = partition(transaction);
-                violations.extend(at.and_then(|at| write(seen, of, at, operation, is_truncated)));
+                violations.extend(at.and_then(|at| check_write(seen, of, at, operation, is_truncated)));
             }
             (Request::Confirm, Ok(Answer::Confirmed(lost))) => {
                 let is_reported = |(of, at): &(Partition, EntryId)| {
@@ -60,7 +60,7 @@ pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
                 let silent = seen
                     .iter()
                     .find(|(entry, _)| is_truncated(entry) && !is_reported(entry));
-                violations.extend(silent.map(|(entry, write)| silent_loss(entry, write, operation)));
+                violations.extend(silent.map(|(entry, write)| describe_silent_loss(entry, write, operation)));
                 seen.retain(|entry, _| !is_reported(entry));
             }
             (Request::Merge { .. }, Ok(_)) => seen.extend(other),
@@ -81,8 +81,8 @@ pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
 }
 
 /// Checks that a read's state includes everything that the session has seen of the partition.
-fn read<'a>(
-    seen: &mut Seen<'a>,
+fn check_read<'a>(
+    seen: &mut SeenEntries<'a>,
     partition: Partition,
     at: EntryId,
     operation: &'a Operation,
@@ -92,7 +92,7 @@ fn read<'a>(
     let violation = of_partition.find_map(|(entry, earlier)| {
         let (_, before) = entry;
         if is_truncated(entry) {
-            Some(silent_loss(entry, earlier, operation))
+            Some(describe_silent_loss(entry, earlier, operation))
         } else if before.index > at.index || before.epoch > at.epoch {
             Some(format!(
                 "{at} does not include {before}, which the session had seen:\n  {earlier}\n  {operation}"
@@ -108,8 +108,8 @@ fn read<'a>(
 
 /// Checks that before a write, the client has found out whether what it has seen of earlier epochs is lost.
 /// What it has seen of the newest epoch may be lost without its knowledge, until it uses the partition again.
-fn write<'a>(
-    seen: &mut Seen<'a>,
+fn check_write<'a>(
+    seen: &mut SeenEntries<'a>,
     partition: Partition,
     at: EntryId,
     operation: &'a Operation,
@@ -118,11 +118,15 @@ fn write<'a>(
     let of_partition = || seen.iter().filter(|((of, _), _)| *of == partition);
     let newest = of_partition().map(|((_, at), _)| at.epoch).max();
     let silent = of_partition().find(|(entry, _)| Some(entry.1.epoch) < newest && is_truncated(entry));
-    let violation = silent.map(|(entry, earlier)| silent_loss(entry, earlier, operation));
+    let violation = silent.map(|(entry, earlier)| describe_silent_loss(entry, earlier, operation));
     seen.insert((partition, at), operation);
     violation
 }
 
-fn silent_loss((partition, at): &(Partition, EntryId), write: &Operation, operation: &Operation) -> String {
+fn describe_silent_loss(
+    (partition, at): &(Partition, EntryId),
+    write: &Operation,
+    operation: &Operation,
+) -> String {
     format!("{at} of {partition} is lost, and the session was not told:\n  {write}\n  {operation}")
 }

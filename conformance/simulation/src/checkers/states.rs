@@ -2,18 +2,18 @@
 //! position, and nothing that was not written. This also holds for stale reads, for pages of scans, and for
 //! the conditions of transactions.
 
-use super::evidence::{Evidence, View};
+use super::evidence::{Evidence, KeyView};
 use katakv_client::client::{Index, Op};
 use std::collections::BTreeMap;
 
 pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
-    let mut absent: BTreeMap<_, BTreeMap<Index, &View<'_>>> = BTreeMap::new();
+    let mut absent: BTreeMap<_, BTreeMap<Index, &KeyView<'_>>> = BTreeMap::new();
     for view in evidence.views.iter().filter(|view| view.version.is_none()) {
         absent.entry(view.key).or_default().insert(view.index, view);
     }
     let mut violations = Vec::new();
     for view in &evidence.views {
-        let View { key, operation, .. } = view;
+        let KeyView { key, operation, .. } = view;
         violations.extend(contradiction(evidence, view));
         let Some(version) = view.version else { continue };
         let gone = absent
@@ -30,8 +30,8 @@ pub fn check(evidence: &Evidence<'_>) -> Vec<String> {
 }
 
 /// What is wrong with a view, given the changes of its key.
-fn contradiction(evidence: &Evidence<'_>, view: &View<'_>) -> Option<String> {
-    let View {
+fn contradiction(evidence: &Evidence<'_>, view: &KeyView<'_>) -> Option<String> {
+    let KeyView {
         key,
         version,
         value,
@@ -71,7 +71,7 @@ fn contradiction(evidence: &Evidence<'_>, view: &View<'_>) -> Option<String> {
                 Op::Put { .. } | Op::PutWithTtl { .. } | Op::Replace { .. } => value.is_none(),
                 Op::Increment { .. } | Op::Extend { .. } => true,
             };
-            let has_writer = evidence.undecided(key, version.index).any(may_be_it);
+            let has_writer = evidence.undecided_changes(key, version.index).any(may_be_it);
             (!has_writer).then(|| format!("nobody has written {version} of {key}:\n  {operation}"))
         }
     }

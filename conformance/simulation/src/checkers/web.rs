@@ -14,11 +14,11 @@ pub fn check(requests: &[WebRequest], calm_from: Duration) -> Vec<String> {
                 "no user gets errors after the faults"
             }
             (_, WebAnswer::Failed(error)) if error.starts_with("BADTOKEN") => "no genuine token is refused",
-            (WebAction::Get(key), WebAnswer::Missing) if !was_told(&own(), key, request) => {
+            (WebAction::Get(key), WebAnswer::Missing) if !was_loss_reported(&own(), key, request) => {
                 "a user reads their own writes, or gets LOST"
             }
             (_, WebAnswer::Lost(partitions))
-                if !partitions.iter().all(|it| has_lost(&own(), *it, request)) =>
+                if !partitions.iter().all(|it| has_lost_write(&own(), *it, request)) =>
             {
                 "a user gets only their own LOST"
             }
@@ -43,7 +43,7 @@ fn lost_writes<'a>(own: &[&'a WebRequest]) -> impl Iterator<Item = (&'a str, &'a
 }
 
 /// Whether the write of `key` is lost, and its user got `LOST` for that partition between the write and `read`.
-fn was_told(own: &[&WebRequest], key: &str, read: &WebRequest) -> bool {
+fn was_loss_reported(own: &[&WebRequest], key: &str, read: &WebRequest) -> bool {
     let Some((_, write)) = lost_writes(own).find(|(lost, _)| *lost == key) else {
         return false;
     };
@@ -55,7 +55,7 @@ fn was_told(own: &[&WebRequest], key: &str, read: &WebRequest) -> bool {
 }
 
 /// Whether this user has lost a write to `partition` that was acknowledged before `report`.
-fn has_lost(own: &[&WebRequest], partition: Partition, report: &WebRequest) -> bool {
+fn has_lost_write(own: &[&WebRequest], partition: Partition, report: &WebRequest) -> bool {
     lost_writes(own)
         .any(|(key, write)| Partition::of_key(key.as_bytes()) == partition && write.ended < report.began)
 }

@@ -12,18 +12,18 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 
 /// The Unix time at which every clock starts: 2026-01-01.
-const EPOCH: Duration = Duration::from_secs(1_767_225_600);
+const CLOCK_START: Duration = Duration::from_secs(1_767_225_600);
 /// The maximum latency of a disk whose power is about to fail. It lets the writes of the log and of the
 /// tables overtake each other.
-const AIMED_DISK_MAX: Duration = Duration::from_millis(150);
+const AIMED_DISK_LATENCY_MAX: Duration = Duration::from_millis(150);
 /// The error of a wrong clock.
 const DAY: Duration = Duration::from_secs(86_400);
 /// How long a node may keep running after it has met damage, without reporting it.
 const UNREPORTED_DAMAGE_MAX: Duration = Duration::from_secs(1);
 /// The highest probability that a failing disk refuses a write, or that a read meets a damaged table.
-const DISK_FAILURES_MAX: f64 = 0.1;
+const DISK_FAILURE_RATE_MAX: f64 = 0.1;
 /// How long systemd waits before it restarts a process that has ended.
-const RESTART: Duration = Duration::from_millis(100);
+const RESTART_DELAY: Duration = Duration::from_millis(100);
 
 /// How many segments a node's log may have once the faults are over. Several checkpoints fit into one
 /// segment, and a large value takes another one.
@@ -97,7 +97,7 @@ pub fn stop() -> (Stop, impl Future<Output = ()> + Send + 'static) {
 
 impl Host {
     pub fn new(machine: Machine, role: Role) -> Host {
-        machine.set_clock(EPOCH);
+        machine.set_clock(CLOCK_START);
         Host {
             machine,
             role,
@@ -292,7 +292,7 @@ impl Host {
         now: Duration,
     ) {
         let mut disk = DiskConditions::HEALTHY;
-        let mut time = EPOCH + now;
+        let mut time = CLOCK_START + now;
         for fault in active {
             let mut slow_down = |to: Option<Duration>| {
                 for work in fault.disk_work() {
@@ -302,14 +302,14 @@ impl Host {
             };
             match fault.kind {
                 FaultKind::SlowDisk if self.sync_takes.is_zero() => slow_down(Some(fault.latency_max())),
-                FaultKind::AimedPowerFailure => slow_down(Some(AIMED_DISK_MAX)),
+                FaultKind::AimedPowerFailure => slow_down(Some(AIMED_DISK_LATENCY_MAX)),
                 FaultKind::HungDisk => slow_down(None),
-                FaultKind::FailingDisk => disk.failures = DISK_FAILURES_MAX * fault.severity,
-                FaultKind::DamagedTable => disk.damage = DISK_FAILURES_MAX * fault.severity,
+                FaultKind::FailingDisk => disk.failures = DISK_FAILURE_RATE_MAX * fault.severity,
+                FaultKind::DamagedTable => disk.damage = DISK_FAILURE_RATE_MAX * fault.severity,
                 FaultKind::UnreadableTable | FaultKind::ReadErrors => {
                     disk.read_errno = Some(fault.read_errno())
                 }
-                FaultKind::CrawlingSyncs => disk.sync_takes = fault.sync_takes(),
+                FaultKind::CrawlingSyncs => disk.sync_takes = fault.sync_latency(),
                 FaultKind::ColdBlock => disk.has_cold_damage = true,
                 FaultKind::FullDisk => {
                     disk.free_bytes = (DISK_RESERVE_BYTES as f64 * (1.0 - fault.severity)) as u64
@@ -356,13 +356,13 @@ impl Host {
     }
 
     /// Handles a process that has ended, as an operator would. Fails if the process had no reason to end.
-    pub fn ended(
+    pub fn handle_exit(
         &mut self,
         result: Option<Result<(), ServeError>>,
         config: ServerConfig,
         now: Duration,
     ) -> Result<(), String> {
-        self.starts_at = now + RESTART;
+        self.starts_at = now + RESTART_DELAY;
         match result {
             Some(Ok(())) if self.stop.is_none() || !matches!(self.role, Role::Node | Role::Router) => Ok(()),
             Some(Ok(())) => Err("nobody has stopped it".into()),

@@ -1,6 +1,6 @@
 //! Runs a cluster piece by piece, for a caller that has a schedule of its own. Each method fails if a process has ended by itself.
 
-use super::packets::machine;
+use super::packets::machine_number;
 use super::{Cluster, name, step};
 use crate::plan::{Fault, FaultKind, describe};
 use anyhow::{bail, ensure};
@@ -25,7 +25,7 @@ impl Cluster<'_> {
             }
             self.ensure_no_problem()?;
             self.network.step(self.now, |_, to, _| {
-                woken.insert(machine(to));
+                woken.insert(machine_number(to));
                 Fate::Arrives(Duration::ZERO)
             });
             if woken.is_empty() {
@@ -74,7 +74,7 @@ impl Cluster<'_> {
         }
         events.extend(
             self.history
-                .lines()
+                .timeline_lines()
                 .into_iter()
                 .map(|(time, line)| (time, format!("client  {line}"))),
         );
@@ -87,7 +87,7 @@ impl Cluster<'_> {
     fn run_host(&mut self, number: usize, time: Duration) {
         self.start_if_due(number);
         for incident in step::run_host(&mut self.hosts[number], time) {
-            self.handle(number, incident, self.now);
+            self.handle_incident(number, incident, self.now);
         }
     }
 

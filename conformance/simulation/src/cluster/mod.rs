@@ -36,7 +36,7 @@ use std::time::Duration;
 use step::{Incident, Step};
 
 /// How long after the last fault everything must be answered.
-const RECOVERY: Duration = Duration::from_secs(3);
+const RECOVERY_TIME_MAX: Duration = Duration::from_secs(3);
 const RECOVERED: Duration = Duration::from_secs(60);
 /// The partitions whose leadership operators transfer: those that the clients use.
 const PARTITIONS: u8 = 2;
@@ -133,10 +133,10 @@ impl<'a> Cluster<'a> {
     /// Lets the clients end after the last fault, reads the final state, and checks the disks.
     pub fn finish(&mut self) -> Ended {
         self.read_final_state();
-        self.await_budgets();
+        self.await_released_budgets();
         for node in 0..self.plan.nodes {
             let problem = self.hosts[node].check_data();
-            self.note(node, problem);
+            self.note_problem(node, problem);
         }
         Ended {
             reached: self
@@ -155,7 +155,7 @@ impl<'a> Cluster<'a> {
         process::node_config(node, &self.nodes, &self.plan, self.record)
     }
 
-    fn note(&mut self, node: usize, problem: Option<String>) {
+    fn note_problem(&mut self, node: usize, problem: Option<String>) {
         self.problems
             .extend(problem.map(|problem| format!("n{node}: {problem}")));
     }
@@ -164,13 +164,13 @@ impl<'a> Cluster<'a> {
     /// answered in bounded time.
     fn read_final_state(&mut self) {
         let end = self.now + RECOVERED;
-        while self.now < self.plan.ends + RECOVERY || self.hosts.iter().any(Host::is_application) {
+        while self.now < self.plan.ends + RECOVERY_TIME_MAX || self.hosts.iter().any(Host::is_application) {
             self.step();
             if self.now > end {
                 return self.problems.push("the clients have not ended".into());
             }
         }
-        self.operate(process::final_reader(self.nodes.clone(), self.history.clone()));
+        self.run_as_operator(process::final_reader(self.nodes.clone(), self.history.clone()));
         while self.hosts.last().is_some_and(Host::is_running) {
             self.step();
             if self.now > end {
@@ -181,7 +181,7 @@ impl<'a> Cluster<'a> {
     }
 
     /// Waits until every budget is back at zero, as it must be once the clients have left.
-    fn await_budgets(&mut self) {
+    fn await_released_budgets(&mut self) {
         let end = self.now + RECOVERED;
         for number in 0..self.hosts.len() {
             while let [budget, ..] = self.hosts[number].machine.budgets_in_use()[..] {
@@ -200,7 +200,7 @@ impl<'a> Cluster<'a> {
     fn ask_for_status(&mut self) {
         let found = Arc::<Mutex<Vec<String>>>::default();
         let ask = process::status(Target::Nodes(self.nodes.clone()), Arc::clone(&found));
-        self.operate(ask);
+        self.run_as_operator(ask);
         while self.hosts.last().is_some_and(Host::is_running) {
             self.step();
         }
@@ -228,7 +228,7 @@ impl<'a> Cluster<'a> {
             history: &self.history,
         };
         for (number, incident) in step.take(link) {
-            self.handle(number, incident, began);
+            self.handle_incident(number, incident, began);
         }
         for (number, host) in self.hosts.iter_mut().enumerate() {
             let reached = host.machine.take_reached().into_iter();
@@ -245,23 +245,23 @@ impl<'a> Cluster<'a> {
             let fault = self.plan.faults[place].clone();
             if !self.begun[place] && fault.begins <= self.now {
                 self.begun[place] = true;
-                self.begin(&fault);
+                self.begin_fault(&fault);
             }
             if !self.ended[place] && fault.ends <= self.now {
                 self.ended[place] = true;
-                self.end(&fault);
+                self.end_fault(&fault);
             }
         }
     }
 
-    fn begin(&mut self, fault: &Fault) {
+    fn begin_fault(&mut self, fault: &Fault) {
         let nodes = self.plan.nodes;
         let host = &mut self.hosts[fault.machine];
         match fault.kind {
             FaultKind::Kill | FaultKind::FlippedBit | FaultKind::FlippedTail | FaultKind::LostSegment => {
                 host.kill();
                 let problem = host.check_log();
-                self.note(fault.machine, problem);
+                self.note_problem(fault.machine, problem);
             }
             FaultKind::PowerFailure => host.lose_power(),
             FaultKind::Blackout => self.hosts[..nodes].iter_mut().for_each(Host::lose_power),
@@ -297,37 +297,39 @@ impl<'a> Cluster<'a> {
                         process::invalid_message((process::address(&node.machine), to), peer, partition)
                     }
                 };
-                self.operate(main);
+                self.run_as_operator(main);
             }
-            FaultKind::Move => self.operate(process::move_replica(Target::Nodes(self.nodes.clone()), fault)),
+            FaultKind::Move => {
+                self.run_as_operator(process::move_replica(Target::Nodes(self.nodes.clone()), fault))
+            }
             _ => {}
         }
     }
 
     /// Runs `main` on the operator's machine. The operator does one thing at a time, so this aborts the
     /// previous command.
-    pub fn operate(&mut self, main: Main) {
+    pub fn run_as_operator(&mut self, main: Main) {
         self.hosts
             .last_mut()
             .expect("there is an operator")
             .start(main, None);
     }
 
-    fn end(&mut self, fault: &Fault) {
+    fn end_fault(&mut self, fault: &Fault) {
         let config = self.node_config(fault.machine);
         let host = &mut self.hosts[fault.machine];
         match fault.kind {
             FaultKind::LostDisk => {
                 // Another fault may have ended meanwhile, and written to the disk.
                 host.machine.replace_disk();
-                match fault.is_taken_for_new() {
+                match fault.is_initialized_as_new() {
                     true => host.initialize(config),
                     false => host.rebuild(config),
                 }
             }
             FaultKind::OldDisk => {
                 let problem = host.restore_disk();
-                self.note(fault.machine, problem);
+                self.note_problem(fault.machine, problem);
             }
             FaultKind::LostSegment => host.lose_segment(fault),
             FaultKind::FlippedBit => host.flip_bit(false, fault.severity),
@@ -340,12 +342,12 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    fn handle(&mut self, number: usize, incident: Incident, now: Duration) {
+    fn handle_incident(&mut self, number: usize, incident: Incident, now: Duration) {
         match incident {
-            Incident::Problem(problem) => self.note(number, Some(problem)),
+            Incident::Problem(problem) => self.note_problem(number, Some(problem)),
             Incident::Ended(result) => {
                 let config = self.node_config(number);
-                if let Err(problem) = self.hosts[number].ended(result, config, now) {
+                if let Err(problem) = self.hosts[number].handle_exit(result, config, now) {
                     let name = name(number, self.plan.nodes);
                     self.problems
                         .push(format!("{name} has ended by itself: {problem}"));

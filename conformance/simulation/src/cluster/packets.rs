@@ -8,13 +8,13 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 /// The longest time that slow packets take.
-const SLOW_PACKET_MAX: Duration = Duration::from_millis(300);
+const SLOW_PACKET_DELAY_MAX: Duration = Duration::from_millis(300);
 /// The largest share of packets that `PacketLoss` drops.
-const LOSS_MAX: f64 = 0.2;
+const LOSS_RATE_MAX: f64 = 0.2;
 /// The largest share of packets at which a connection stalls.
-const STALLS_MAX: f64 = 0.3;
+const STALL_RATE_MAX: f64 = 0.3;
 
-pub(crate) fn machine(address: IpAddr) -> usize {
+pub(crate) fn machine_number(address: IpAddr) -> usize {
     match address {
         IpAddr::V4(address) => usize::from(address.octets()[3]) - 1,
         IpAddr::V6(_) => unreachable!("the network has no such address"),
@@ -37,13 +37,13 @@ pub(crate) fn fate(
             FaultKind::CutFromPeers => from.max(to) < nodes && [from, to].contains(&fault.machine),
             FaultKind::OnlySends => server == fault.machine,
             FaultKind::OnlyReceives => server != fault.machine && [from, to].contains(&fault.machine),
-            FaultKind::PacketLoss => rng.random_bool(fault.severity * LOSS_MAX),
+            FaultKind::PacketLoss => rng.random_bool(fault.severity * LOSS_RATE_MAX),
             FaultKind::SlowNetwork => {
-                takes += SLOW_PACKET_MAX.mul_f64(fault.severity * rng.random::<f64>());
+                takes += SLOW_PACKET_DELAY_MAX.mul_f64(fault.severity * rng.random::<f64>());
                 false
             }
             FaultKind::LateConnection => {
-                if fault.machine == from && rng.random_bool(fault.severity * STALLS_MAX) {
+                if fault.machine == from && rng.random_bool(fault.severity * STALL_RATE_MAX) {
                     let share = rng.random();
                     let until = fault.ends;
                     return Fate::Stalls { share, until };

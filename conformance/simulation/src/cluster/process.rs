@@ -162,7 +162,7 @@ impl Target {
 
 /// How long a linearizable read takes if it goes straight to the leader, which asks its followers before it
 /// answers.
-pub fn read_takes(is_routed: bool) -> Duration {
+pub fn direct_read_latency(is_routed: bool) -> Duration {
     STEP * if is_routed { 6 } else { 4 }
 }
 
@@ -194,7 +194,7 @@ pub fn clients(
                 run_client(
                     number,
                     connect,
-                    read_takes(matches!(target, Target::Router(_))),
+                    direct_read_latency(matches!(target, Target::Router(_))),
                     habits,
                     rng,
                     &history,
@@ -225,7 +225,7 @@ pub fn move_replica(target: Target, fault: &Fault) -> Main {
     let from = NodeId(from);
     let to = NodeId(to);
     let lasts = fault.ends - fault.begins;
-    let undone_after = fault.is_undone_after();
+    let undone_after = fault.undo_delay();
     let bytes_per_second = NonZeroU64::new(MOVE_BYTES_PER_SECOND).filter(|_| fault.severity > 0.75);
     let work = async move {
         let client = target.client();
@@ -284,7 +284,7 @@ pub fn invalid_message((address, to): (SocketAddr, NodeId), peer: NodeId, partit
 }
 
 /// Describes the status that `node` reports for its replica, in one clause.
-pub fn standing(node: NodeId, replica: &PartitionStatus) -> String {
+pub fn describe_replica_status(node: NodeId, replica: &PartitionStatus) -> String {
     let role = match replica.leader {
         _ if replica.serving => "serves".to_owned(),
         _ if replica.checks_rollback => "waits for its peers' answers".to_owned(),
@@ -327,7 +327,12 @@ pub fn status(target: Target, problems: Arc<Mutex<Vec<String>>>) -> Main {
         let mut problems = problems.lock().unwrap_or_else(PoisonError::into_inner);
         for (partition, replicas) in replicas {
             if !replicas.iter().any(|(_, replica)| replica.serving) {
-                let replicas = joined(replicas.iter().map(|(node, it)| standing(*node, it)), "; ");
+                let replicas = joined(
+                    replicas
+                        .iter()
+                        .map(|(node, it)| describe_replica_status(*node, it)),
+                    "; ",
+                );
                 problems.push(format!("nobody serves {partition}: {replicas}"));
             }
         }

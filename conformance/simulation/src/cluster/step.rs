@@ -1,7 +1,7 @@
 //! One step of simulated time. Planned runs, outages and operations runs all share this code.
 
 use super::host::Host;
-use super::packets::{fate, machine};
+use super::packets::{fate, machine_number};
 use crate::history::History;
 use crate::plan::Fault;
 use katakv_machines::{Fate, Network, STEP};
@@ -37,7 +37,11 @@ impl Step<'_> {
         let now = *self.now;
         for (number, host) in self.hosts.iter_mut().enumerate() {
             let stops = self.faults.iter().any(|fault| fault.stops_disk(number, now));
-            host.set_conditions(active(now).filter(|fault| fault.is_on(number)), stops, now);
+            host.set_conditions(
+                active(now).filter(|fault| fault.affects_machine(number)),
+                stops,
+                now,
+            );
             if self.faults.iter().any(|fault| fault.pauses(number, now)) {
                 host.pause(STEP);
             } else {
@@ -48,7 +52,7 @@ impl Step<'_> {
         self.history.set_time(*self.now);
         let active = Vec::from_iter(active(*self.now));
         self.network.step(*self.now, |from, to, server| {
-            let [from, to, server] = [from, to, server].map(machine);
+            let [from, to, server] = [from, to, server].map(machine_number);
             match fate(&active, self.nodes, from, to, server, self.rng) {
                 arrives @ Fate::Arrives(_) => link(from, to, self.rng).unwrap_or(arrives),
                 other => other,

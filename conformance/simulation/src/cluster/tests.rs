@@ -61,12 +61,12 @@ fn a_budget_that_stays_taken_is_a_problem() {
     plan.ends = Duration::ZERO;
     let record = DataDir::in_memory(None).unwrap();
     let mut cluster = Cluster::new(&plan, record.path());
-    cluster.operate(Box::pin(async {
+    cluster.run_as_operator(Box::pin(async {
         katakv_platform::current().watch_budget("replies", Box::new(|| 1));
         Ok(())
     }));
     cluster.step();
-    cluster.await_budgets();
+    cluster.await_released_budgets();
     assert_eq!(
         cluster.problems,
         ["the operator keeps a share of its budget for replies"]

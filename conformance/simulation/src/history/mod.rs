@@ -7,7 +7,7 @@
 mod redis;
 mod web;
 
-pub use redis::{RedisCommand, RedisOperation, Touch};
+pub use redis::{KeyAccess, RedisCommand, RedisOperation};
 pub use web::{WebAction, WebAnswer, WebRequest};
 
 use katakv_client::client::{
@@ -143,7 +143,7 @@ impl History {
     }
 
     /// The operations of all kinds of clients as text, each with the time at which it began.
-    pub(super) fn lines(&self) -> Vec<(Duration, String)> {
+    pub(super) fn timeline_lines(&self) -> Vec<(Duration, String)> {
         let state = self.state();
         let rust = state.operations.iter().map(|it| (it.began.time, it.to_string()));
         let redis = state.redis.iter().map(|it| (it.began.time, it.to_string()));
@@ -163,7 +163,7 @@ impl History {
         let number = {
             let mut state = self.state();
             let number = state.operations.len();
-            let began = state.moment();
+            let began = state.next_moment();
             state.operations.push(Operation {
                 number,
                 client,
@@ -177,7 +177,7 @@ impl History {
         };
         let answer = tokio::time::timeout(timeout, answer).await.ok()?;
         let mut state = self.state();
-        let ended = state.moment();
+        let ended = state.next_moment();
         let operation = &mut state.operations[number];
         operation.ended = Some(ended);
         operation.answer = Some(answer.clone());
@@ -210,7 +210,7 @@ impl History {
 }
 
 impl State {
-    fn moment(&mut self) -> Moment {
+    fn next_moment(&mut self) -> Moment {
         self.moments += 1;
         Moment {
             order: self.moments,

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 /// What a command does with a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Touch {
+pub enum KeyAccess {
     Reads,
     /// Adds one, and returns the sum.
     Adds,
@@ -19,7 +19,7 @@ pub enum Touch {
 pub struct RedisCommand {
     pub requests: Vec<Vec<String>>,
     /// What the command does with each key, in the order of the numbers in its answer.
-    pub touches: Vec<(String, Touch)>,
+    pub touches: Vec<(String, KeyAccess)>,
 }
 
 #[derive(Clone, Debug)]
@@ -52,7 +52,7 @@ impl History {
     pub(crate) fn begin_pipeline(&self, client: u32, commands: Vec<RedisCommand>) -> usize {
         let mut state = self.state();
         let pipeline = state.redis.len();
-        let began = state.moment();
+        let began = state.next_moment();
         let operation = |command| RedisOperation {
             client,
             pipeline,
@@ -68,7 +68,7 @@ impl History {
 
     pub(crate) fn abandon_pipeline(&self, pipeline: usize) {
         let mut state = self.state();
-        let now = state.moment();
+        let now = state.next_moment();
         let own = state.redis[pipeline..]
             .iter_mut()
             .take_while(|operation| operation.pipeline == pipeline);
@@ -78,7 +78,7 @@ impl History {
     pub(crate) fn end_command(&self, place: usize, answer: Result<Vec<i64>, String>) {
         self.note_answer(place, &answer);
         let mut state = self.state();
-        let ended = state.moment();
+        let ended = state.next_moment();
         state.redis[place].answer = Some((ended, answer));
     }
 
@@ -91,7 +91,7 @@ impl History {
     }
 
     /// The unanswered commands of a pipeline: the index of each, and how many replies it gets.
-    pub(crate) fn unanswered(&self, pipeline: usize) -> Vec<(usize, usize)> {
+    pub(crate) fn unanswered_commands(&self, pipeline: usize) -> Vec<(usize, usize)> {
         let state = self.state();
         let own = (pipeline..).zip(&state.redis[pipeline..]);
         let own = own.take_while(|(_, operation)| operation.pipeline == pipeline);

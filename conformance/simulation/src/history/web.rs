@@ -39,7 +39,7 @@ impl History {
     }
 
     pub(crate) fn now(&self) -> Moment {
-        self.state().moment()
+        self.state().next_moment()
     }
 
     pub(crate) fn record_web(&self, request: WebRequest) {

@@ -4,8 +4,8 @@
 //! Nothing is planned ahead. A disk is lost whenever `survives` allows that in each of its partitions, so a run may lose many.
 //! At the end all nodes run. Then every replica must count, and every acknowledged write must be there.
 
-use super::operator::Making;
-use super::world::{Lived, SECOND, World};
+use super::operator::DirectorySetup;
+use super::world::{RunResult, SECOND, World};
 use crate::cluster::process::PORT;
 use crate::plan::{FaultKind, LeftOut, Part};
 use crate::saved::Saved;
@@ -25,14 +25,14 @@ const WRITES_IN_A_STEP: usize = 3;
 /// its timeout.
 const PAUSES_MS: [u64; 8] = [0, 10, 20, 40, 300, 1000, 1500, 6000];
 /// Within this time after a replica reports that it is a voter, the record of that is synced.
-const SYNCED: Duration = Duration::from_millis(100);
+const VOTER_SYNCED_WITHIN: Duration = Duration::from_millis(100);
 const ANSWERS_WITHIN: Duration = Duration::from_millis(600);
 const SERVES_WITHIN: Duration = Duration::from_secs(30);
 
-struct Beginning<'a, 'b> {
+struct BootstrapRun<'a, 'b> {
     world: &'a mut World<'b>,
     placement: Placement,
-    init: Making,
+    init: DirectorySetup,
     running: BTreeSet<NodeId>,
     /// The nodes that count as having lost their disks: those that have, and those that may have missed the bootstrap.
     lacking: BTreeSet<NodeId>,
@@ -41,20 +41,26 @@ struct Beginning<'a, 'b> {
 }
 
 /// Runs the first minute of a cluster. Returns how many acknowledged writes were read back.
-pub fn run(world: &mut World<'_>, left_out: &LeftOut) -> Lived<usize> {
+pub fn run(world: &mut World<'_>, left_out: &LeftOut) -> RunResult<usize> {
     let placement = world.file.lock().nodes.placement;
-    let restores = [false, true].map(|waits_for_all| Making::Restore { waits_for_all });
-    let init = world.one_of(&[[Making::Init, Making::InitWaitingForAll], restores].concat());
-    if let Making::Restore { .. } = init {
+    let restores = [false, true].map(|waits_for_all| DirectorySetup::Restore { waits_for_all });
+    let init = world.one_of(
+        &[
+            [DirectorySetup::Init, DirectorySetup::InitWaitingForAll],
+            restores,
+        ]
+        .concat(),
+    );
+    if let DirectorySetup::Restore { .. } = init {
         world.saved = Some(Saved::new().map_err(|error| format!("cannot write a backup: {error}"))?);
     }
     let saved_keys = world.saved.iter().flat_map(|saved| saved.keys.clone());
     let acknowledged = saved_keys.collect();
-    world.tell(format!("all nodes get {init:?}"));
+    world.add_to_story(format!("all nodes get {init:?}"));
     for node in world.members() {
-        world.make(node, init)?;
+        world.make_data_dir(node, init)?;
     }
-    let mut beginning = Beginning {
+    let mut beginning = BootstrapRun {
         world,
         placement,
         init,
@@ -71,8 +77,8 @@ pub fn run(world: &mut World<'_>, left_out: &LeftOut) -> Lived<usize> {
     Ok(beginning.acknowledged.len())
 }
 
-impl Beginning<'_, '_> {
-    fn step(&mut self, left_out: &LeftOut) -> Lived {
+impl BootstrapRun<'_, '_> {
+    fn step(&mut self, left_out: &LeftOut) -> RunResult {
         // Prefer a node that is down. More nodes must start than stop, or every partition would rarely have a
         // quorum at once.
         let drawn = [self.world.any_member(), self.world.any_member()];
@@ -91,7 +97,7 @@ impl Beginning<'_, '_> {
         match kind {
             _ if !self.running.contains(&node) => self.start(node),
             _ if is_left_out(kind) => {}
-            FaultKind::LostDisk if self.may_lose(node) => self.lose_disk(node)?,
+            FaultKind::LostDisk if self.may_lose_disk(node) => self.lose_disk(node)?,
             FaultKind::LateConnection => {
                 let now = self.world.now;
                 let fault = self.world.fault(kind, node, now..now + 2 * SECOND);
@@ -106,7 +112,7 @@ impl Beginning<'_, '_> {
         } else {
             self.wait_with_power_failures(pause)?;
         }
-        if pause >= SYNCED {
+        if pause >= VOTER_SYNCED_WITHIN {
             self.write()?;
             self.note_voters()?;
         }
@@ -115,7 +121,7 @@ impl Beginning<'_, '_> {
 
     /// Waits for `time`. Meanwhile a node sometimes loses power right after it has told its peers of a step
     /// of the bootstrap.
-    fn wait_with_power_failures(&mut self, time: Duration) -> Lived {
+    fn wait_with_power_failures(&mut self, time: Duration) -> RunResult {
         let end = self.world.now + time;
         // Ignore what the nodes have told their peers before.
         self.take_nodes_with_news();
@@ -124,7 +130,7 @@ impl Beginning<'_, '_> {
             for node in self.take_nodes_with_news() {
                 if self.world.rng.random_ratio(1, 4) {
                     self.world
-                        .tell(format!("{node} loses power right after it has told its peers"));
+                        .add_to_story(format!("{node} loses power right after it has told its peers"));
                     self.world.host(node).lose_power();
                     self.start(node);
                 }
@@ -140,7 +146,7 @@ impl Beginning<'_, '_> {
     }
 
     fn start(&mut self, node: NodeId) {
-        self.world.tell(format!("{node} starts"));
+        self.world.add_to_story(format!("{node} starts"));
         self.world.host(node).kill();
         self.world.start(node);
         self.running.insert(node);
@@ -150,7 +156,10 @@ impl Beginning<'_, '_> {
         };
         if !self.has_had_quorums && Partition::all().all(has_quorum) {
             self.has_had_quorums = true;
-            if matches!(self.init, Making::Init | Making::Restore { waits_for_all: false }) {
+            if matches!(
+                self.init,
+                DirectorySetup::Init | DirectorySetup::Restore { waits_for_all: false }
+            ) {
                 self.lacking.extend(self.world.members());
             }
         }
@@ -170,7 +179,8 @@ impl Beginning<'_, '_> {
         } else {
             ""
         };
-        self.world.tell(format!("{node} is down: {kind}{forwarder}"));
+        self.world
+            .add_to_story(format!("{node} is down: {kind}{forwarder}"));
         if has_forwarder {
             let machine = self.world.nodes[&node].machine;
             let address = self.world.address(machine, PORT);
@@ -178,21 +188,21 @@ impl Beginning<'_, '_> {
         }
     }
 
-    fn may_lose(&self, node: NodeId) -> bool {
+    fn may_lose_disk(&self, node: NodeId) -> bool {
         let held = Partition::all().filter(|partition| self.placement.holds(node, *partition));
         let replicas = held.flat_map(|partition| self.placement.replicas(partition));
         let mut lacking = replicas.filter(|other| self.lacking.contains(other));
         lacking.all(|other| survives((other, FaultClass::LostDisk), (node, FaultClass::LostDisk)))
     }
 
-    fn lose_disk(&mut self, node: NodeId) -> Lived {
+    fn lose_disk(&mut self, node: NodeId) -> RunResult {
         let empty = match self.init {
-            Making::Restore { .. } => Making::InitWaitingForAll,
+            DirectorySetup::Restore { .. } => DirectorySetup::InitWaitingForAll,
             init => init,
         };
-        let making = self.world.one_of(&[self.init, empty, Making::Rebuild]);
+        let making = self.world.one_of(&[self.init, empty, DirectorySetup::Rebuild]);
         self.world
-            .tell(format!("{node} loses its disk, and gets {making:?}"));
+            .add_to_story(format!("{node} loses its disk, and gets {making:?}"));
         self.running.remove(&node);
         self.world.host(node).kill();
         self.world.host(node).machine.replace_disk();
@@ -202,10 +212,10 @@ impl Beginning<'_, '_> {
         }
         // A restored disk is not empty, but rolled back to the backup. Declare that as a fault, because a
         // recording cannot show the cause.
-        if let Making::Restore { .. } = making {
+        if let DirectorySetup::Restore { .. } = making {
             self.world.with_fault(FaultKind::OldDisk, node, |_| Ok(()))?;
         }
-        self.world.make(node, making)
+        self.world.make_data_dir(node, making)
     }
 
     fn client(&self, timeout: Duration) -> Client {
@@ -216,7 +226,7 @@ impl Beginning<'_, '_> {
         Client::with_nodes(self.world.file.lock().nodes.clone(), options)
     }
 
-    fn write(&mut self) -> Lived {
+    fn write(&mut self) -> RunResult {
         let client = self.client(ANSWERS_WITHIN);
         let phase = self.world.phase;
         let put_all = async move |_| {
@@ -238,17 +248,17 @@ impl Beginning<'_, '_> {
     }
 
     /// Removes a node from `lacking` once each of its replicas is a voter with entries.
-    fn note_voters(&mut self) -> Lived {
+    fn note_voters(&mut self) -> RunResult {
         let client = self.client(ANSWERS_WITHIN);
         let status = self.world.ask(async move |_| client.status().await)?;
-        self.world.wait(SYNCED)?;
+        self.world.wait(VOTER_SYNCED_WITHIN)?;
         if let Ok(status) = status {
-            self.lacking.retain(|node| !counts_everywhere(&status, *node));
+            self.lacking.retain(|node| !is_voter_everywhere(&status, *node));
         }
         Ok(())
     }
 
-    fn end(&mut self) -> Lived {
+    fn end(&mut self) -> RunResult {
         let members = self.world.members();
         for node in &members {
             if !self.running.contains(node) {
@@ -256,8 +266,8 @@ impl Beginning<'_, '_> {
             }
         }
         self.world
-            .within(SERVES_WITHIN, "every replica counts", |status| {
-                members.iter().all(|node| counts_everywhere(status, *node))
+            .await_status(SERVES_WITHIN, "every replica counts", |status| {
+                members.iter().all(|node| is_voter_everywhere(status, *node))
             })?;
         for key in self.acknowledged.clone() {
             let client = self.client(SERVES_WITHIN);
@@ -287,7 +297,7 @@ impl Beginning<'_, '_> {
     }
 }
 
-fn counts_everywhere(status: &ClusterStatus, node: NodeId) -> bool {
+fn is_voter_everywhere(status: &ClusterStatus, node: NodeId) -> bool {
     let own = status.nodes.get(usize::from(node.0)).and_then(Option::as_ref);
     own.is_some_and(|own| {
         own.partitions.iter().all(|replica| {

@@ -2,7 +2,7 @@
 //! client is served. `status`, the probes and the metrics must agree with what the simulation knows.
 
 use super::links::{put, unused_partitions};
-use super::world::{APPLICATIONS, HTTP_PORT, Lived, ROUTER, SECOND, World};
+use super::world::{APPLICATIONS, HTTP_PORT, ROUTER, RunResult, SECOND, World};
 use crate::cluster::host::SEGMENTS_MAX;
 use crate::plan::{Fault, FaultKind, SEGMENT_BYTES};
 use crate::workload::read_final_state;
@@ -26,20 +26,20 @@ const CONVERGES_WITHIN: Duration = Duration::from_secs(30);
 const VALUE_BYTES: u64 = 2 << 10;
 
 impl World<'_> {
-    pub fn converge(&mut self) -> Lived {
+    pub fn converge(&mut self) -> RunResult {
         let (end, reads) = (self.now + CONVERGES_WITHIN, *self.old_reads.lock());
         let layout = loop {
             let members = Vec::from_iter(self.members().into_iter().map(|id| (id, self.nodes[&id].address)));
             let router = self.address(ROUTER, HTTP_PORT);
-            match self
-                .ask(async move |client| timeout(5 * SECOND, examine(client, members, router)).await?)?
-            {
+            match self.ask(async move |client| {
+                timeout(5 * SECOND, check_converged(client, members, router)).await?
+            })? {
                 Ok(layout) => break layout,
                 Err(why) if self.now > end => return Err(format!("it does not converge: {why:#}")),
                 Err(_) => self.wait(SECOND / 4)?,
             }
         };
-        self.until("a client of the first day is served", |world| {
+        self.wait_until("a client of the first day is served", |world| {
             *world.old_reads.lock() > reads
         })?;
         let (since, before) = std::mem::replace(&mut self.converged, (self.now, layout.clone()));
@@ -61,7 +61,12 @@ impl World<'_> {
     }
 
     /// Fails unless `shows` holds for the cluster's status within `time`. `what` describes that condition.
-    pub fn within(&mut self, time: Duration, what: &str, shows: impl Fn(&ClusterStatus) -> bool) -> Lived {
+    pub fn await_status(
+        &mut self,
+        time: Duration,
+        what: &str,
+        shows: impl Fn(&ClusterStatus) -> bool,
+    ) -> RunResult {
         let end = self.now + time;
         let nodes = self.converged.1.to_nodes();
         while self.now <= end {
@@ -84,7 +89,7 @@ impl World<'_> {
     }
 
     /// Writes more than a log may keep, while the workers of all other partitions are idle.
-    fn write_to_one_partition(&mut self) -> Lived {
+    fn write_to_one_partition(&mut self) -> RunResult {
         let partition = self.one_of(&Vec::from_iter(unused_partitions()));
         let written = self.ask(async move |client| {
             for _ in 0..(SEGMENTS_MAX + 1) * SEGMENT_BYTES / VALUE_BYTES {
@@ -98,21 +103,21 @@ impl World<'_> {
 
     /// Ends the run: restarts the removed nodes that were down, lets the clients end, and reads and checks
     /// everything.
-    pub fn end(&mut self) -> Lived {
+    pub fn end(&mut self) -> RunResult {
         for node in Vec::from_iter(
             self.nodes
                 .iter()
                 .filter_map(|(id, node)| node.is_retired.then_some(*id)),
         ) {
-            self.tell(format!("{node} wakes up"));
+            self.add_to_story(format!("{node} wakes up"));
             self.start(node);
-            self.see_off(node)?;
+            self.await_removed_node_exit(node)?;
         }
         // The last reads of the clients have a time limit, which assumes a fast network.
         self.distance = Duration::ZERO;
         self.converge()?;
         self.history.close();
-        self.until("the clients end", |world| {
+        self.wait_until("the clients end", |world| {
             APPLICATIONS
                 .iter()
                 .all(|machine| !world.hosts[*machine].is_running())
@@ -122,7 +127,7 @@ impl World<'_> {
         let layout = self.converged.1.clone();
         let placement = layout.placement();
         self.ask(async move |client| read_final_state(&client, &placement, &history).await)?;
-        self.until("every budget is back at zero", |world| {
+        self.wait_until("every budget is back at zero", |world| {
             world
                 .hosts
                 .iter()
@@ -157,7 +162,7 @@ impl World<'_> {
 }
 
 /// Checks that the cluster has converged to these `members`, and returns its layout.
-async fn examine(
+async fn check_converged(
     client: Client,
     members: Vec<(NodeId, SocketAddr)>,
     router: SocketAddr,
@@ -200,7 +205,7 @@ async fn examine(
                 u8::from(of.leader == Some(node))
             )
         });
-        let probed = probe((address.ip(), HTTP_PORT).into(), series.collect());
+        let probed = check_http_probes((address.ip(), HTTP_PORT).into(), series.collect());
         probes.spawn(async move { probed.await.context(node) });
     }
     get(router, "/readyz").await.context("the router")?;
@@ -212,7 +217,7 @@ async fn examine(
     Ok(layout)
 }
 
-async fn probe(node: SocketAddr, serving: BTreeSet<String>) -> anyhow::Result<()> {
+async fn check_http_probes(node: SocketAddr, serving: BTreeSet<String>) -> anyhow::Result<()> {
     let metrics = get(node, "/metrics").await?;
     let found = BTreeSet::from_iter(
         metrics

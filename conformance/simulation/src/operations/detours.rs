@@ -2,7 +2,7 @@
 //! reach.
 
 use super::takeovers::BadLink;
-use super::world::{Lived, OPERATORS, SECOND, World};
+use super::world::{OPERATORS, RunResult, SECOND, World};
 use crate::plan::FaultKind;
 use katakv_client::client::{AckLevel, ClientOptions, Cluster, Error, Session};
 use katakv_core::{Bytes, Op, Partition, RequestBody};
@@ -15,7 +15,7 @@ const WRITERS: u32 = 8;
 
 /// Clients cannot reach a leader, so another replica forwards their increments. Then the leader dies before it
 /// has answered some of them. The increments have no write id, so one that is sent again counts twice.
-pub fn a_leader_dies_behind_a_detour(world: &mut World<'_>) -> Lived {
+pub fn a_leader_dies_behind_a_detour(world: &mut World<'_>) -> RunResult {
     let (partition, [other, ..]) = world.any_group()?;
     let leader = world.leaders()?[usize::from(partition.0)].unwrap_or(other);
     let mut keys = (0..).map(|number| Bytes::from(format!("forwarded-{number}").as_str()));
@@ -23,13 +23,13 @@ pub fn a_leader_dies_behind_a_detour(world: &mut World<'_>) -> Lived {
         .find(|key| Partition::of_key(key) == partition)
         .expect("there are enough keys");
 
-    world.tell(format!("neither the router nor a client reaches {leader}"));
+    world.add_to_story(format!("neither the router nor a client reaches {leader}"));
     world.bad_link = Some(BadLink::CutFromClients(world.nodes[&leader].machine));
     let cluster = Cluster::new(world.converged.1.to_nodes(), ClientOptions::default());
-    let counted = world.begin(OPERATORS[1], count(cluster, key.clone()));
+    let counted = world.begin(OPERATORS[1], increment_repeatedly(cluster, key.clone()));
     world.with_fault(FaultKind::CutLink, leader, |world| world.wait(3 * SECOND))?;
     world.bad_link = None;
-    world.without(leader, FaultKind::Kill, |world| world.wait(2 * SECOND))?;
+    world.with_node_away(leader, FaultKind::Kill, |world| world.wait(2 * SECOND))?;
     let possible = world.finish(&counted)?;
     world.converge()?;
 
@@ -47,7 +47,7 @@ pub fn a_leader_dies_behind_a_detour(world: &mut World<'_>) -> Lived {
 }
 
 /// Increments `key` for four seconds. Returns what the counter can be, according to the replies.
-async fn count(cluster: Cluster, key: Bytes) -> RangeInclusive<usize> {
+async fn increment_repeatedly(cluster: Cluster, key: Bytes) -> RangeInclusive<usize> {
     let end = Instant::now() + 4 * SECOND;
     let partition = Partition::of_key(&key);
     let body = RequestBody::Write {

@@ -4,7 +4,7 @@
 //! *deletion* runs the pod's preStop hook, and then sends SIGTERM whatever the hook has answered.
 
 use super::convergence::get;
-use super::world::{HTTP_PORT, Lived, SECOND, World};
+use super::world::{HTTP_PORT, RunResult, SECOND, World};
 use crate::plan::FaultKind;
 use katakv_core::NodeId;
 use std::time::Duration;
@@ -18,7 +18,7 @@ const GRACE_PERIOD: Duration = Duration::from_secs(40);
 impl World<'_> {
     /// From now on, a connection from a machine to its own address hangs, as behind a NAT without hairpinning.
     pub fn disable_hairpin(&mut self) {
-        self.tell("no node reaches its own address".into());
+        self.add_to_story("no node reaches its own address".into());
         for host in &self.hosts {
             host.machine.set_reaches_itself(false);
         }
@@ -26,10 +26,10 @@ impl World<'_> {
 
     /// Does all that an eviction does before SIGTERM: waits until the other nodes are ready, as the
     /// PodDisruptionBudget demands, and runs the preStop hook. Returns whether both allow the stop.
-    pub(super) fn begin_eviction(&mut self, node: NodeId) -> Lived<bool> {
-        self.tell(format!("{node} is to be evicted"));
+    pub(super) fn begin_eviction(&mut self, node: NodeId) -> RunResult<bool> {
+        self.add_to_story(format!("{node} is to be evicted"));
         for other in self.members() {
-            if other != node && !self.agrees(other, "/readyz", 30 * SECOND)? {
+            if other != node && !self.probe_succeeds_within(other, "/readyz", 30 * SECOND)? {
                 return Ok(false);
             }
         }
@@ -38,8 +38,8 @@ impl World<'_> {
 
     /// Runs the pod's preStop hook, and returns whether `/stopz` has allowed the stop. Either way the hook
     /// must end within the grace period.
-    pub(super) fn run_pre_stop_hook(&mut self, node: NodeId) -> Lived<bool> {
-        self.tell(format!("the pod of {node} is deleted"));
+    pub(super) fn run_pre_stop_hook(&mut self, node: NodeId) -> RunResult<bool> {
+        self.add_to_story(format!("the pod of {node} is deleted"));
         let server = self.address(self.nodes[&node].machine, HTTP_PORT);
         let path = format!("/stopz?wait={}", HOOK_WAITS.as_secs());
         let began = self.now;
@@ -55,7 +55,7 @@ impl World<'_> {
 }
 
 /// The machines of a partition are drained in turn. No pod can connect to its own published address.
-pub fn pods_without_hairpin_are_evicted(world: &mut World<'_>) -> Lived {
+pub fn pods_without_hairpin_are_evicted(world: &mut World<'_>) -> RunResult {
     let (partition, replicas) = world.any_group()?;
     world.disable_hairpin();
     for node in replicas {
@@ -69,12 +69,12 @@ pub fn pods_without_hairpin_are_evicted(world: &mut World<'_>) -> Lived {
 
 /// A pod is deleted while another replica is down, as when a whole cluster is stopped. The hook waits in
 /// vain, and must still end.
-pub fn a_needed_pod_is_deleted(world: &mut World<'_>) -> Lived {
+pub fn a_needed_pod_is_deleted(world: &mut World<'_>) -> RunResult {
     let (_, [first, second, _]) = world.any_group()?;
-    world.without(first, FaultKind::Stop, |world| {
+    world.with_node_away(first, FaultKind::Stop, |world| {
         if world.run_pre_stop_hook(second)? {
             return Err(format!("{second} may stop although {first} is down"));
         }
-        world.without(second, FaultKind::Stop, |_| Ok(()))
+        world.with_node_away(second, FaultKind::Stop, |_| Ok(()))
     })
 }

@@ -1,6 +1,6 @@
 //! Phases about real networks: connections that die silently, and links with little bandwidth.
 
-use super::world::{APPLICATIONS, File, INSPECTOR, Lived, ROUTER, SECOND, Slot, World};
+use super::world::{APPLICATIONS, ConfigFile, INSPECTOR, ROUTER, ResultSlot, RunResult, SECOND, World};
 use crate::cluster::process::PORT;
 use crate::plan::FaultKind;
 use katakv_client::client::{AckLevel, Client, ClientOptions, ClusterStatus, Error, Session, any_key_in};
@@ -18,7 +18,7 @@ const WRITES_RETURN_WITHIN: Duration = Duration::from_secs(3);
 /// The balancer may back off from a node, but is done within this time.
 const BALANCED_WITHIN: Duration = Duration::from_secs(100);
 /// A large value takes this long over each narrow link, which is more than any election timeout.
-const VALUE_TAKES: Duration = Duration::from_millis(1200);
+const VALUE_TRANSFER_TIME: Duration = Duration::from_millis(1200);
 /// A value has to fit into a segment of the simulated log.
 const VALUE_BYTES: usize = 12 << 10;
 
@@ -52,28 +52,28 @@ impl World<'_> {
         self.both_clients_with(&self.file.lock())
     }
 
-    pub(super) fn both_clients_with(&self, file: &File) -> [Client; 2] {
+    pub(super) fn both_clients_with(&self, file: &ConfigFile) -> [Client; 2] {
         let routed = Client::with_router(self.address(ROUTER, PORT).into(), ClientOptions::default());
         [file.client(), routed].map(|client| client.with_timeout(60 * SECOND))
     }
 
-    fn status(&mut self) -> Lived<ClusterStatus> {
+    fn status(&mut self) -> RunResult<ClusterStatus> {
         let status = self.ask_all_nodes(async |client| client.status().await)?;
         status.map_err(|error| format!("there is no status: {error}"))
     }
 
-    pub(super) fn leaders(&mut self) -> Lived<Vec<Option<NodeId>>> {
+    pub(super) fn leaders(&mut self) -> RunResult<Vec<Option<NodeId>>> {
         Ok(partitions(&self.status()?).map(|of| of.leader).collect())
     }
 
-    fn epochs(&mut self) -> Lived<Vec<Option<Epoch>>> {
+    fn epochs(&mut self) -> RunResult<Vec<Option<Epoch>>> {
         let status = self.status()?;
         let epochs = partitions(&status).map(|of| of.replicas.iter().flatten().map(|own| own.epoch).max());
         Ok(epochs.collect())
     }
 
     /// Waits until the balancer has nothing left to do, and returns each partition's epoch.
-    fn settled_epochs(&mut self) -> Lived<Vec<Option<Epoch>>> {
+    fn settled_epochs(&mut self) -> RunResult<Vec<Option<Epoch>>> {
         let wanted = self.layout()?.placement().leaders().map(Some);
         let end = self.now + BALANCED_WITHIN;
         while self.plan.balance_after.is_some() && self.leaders()? != wanted {
@@ -90,10 +90,10 @@ impl World<'_> {
 
 /// A firewall forgets all connections, perhaps after it has dropped all packets for a while. Two clients write meanwhile, on
 /// connections that they have opened before.
-pub fn connections_die(world: &mut World<'_>) -> Lived {
+pub fn connections_die(world: &mut World<'_>) -> RunResult {
     let clients = world.both_clients();
     let cut_for = world.one_of(&[0, 0, 2, 12]) * SECOND;
-    let warmed_up = Slot::default();
+    let warmed_up = ResultSlot::default();
     let report = Arc::clone(&warmed_up);
     let written = world.begin(INSPECTOR, async move {
         let (connected, ()) = tokio::join!(biased; put_everywhere(&clients), sleep(2 * SECOND));
@@ -104,7 +104,7 @@ pub fn connections_die(world: &mut World<'_>) -> Lived {
     });
     let connected = world.finish(&warmed_up)?;
     connected.map_err(|error| format!("a write fails although all is well: {error}"))?;
-    world.tell(format!(
+    world.add_to_story(format!(
         "all packets are lost for {cut_for:?}, and all connections for good"
     ));
     let node = world.any_member();
@@ -127,7 +127,7 @@ pub fn connections_die(world: &mut World<'_>) -> Lived {
 
 /// Every connection carries a large value in about a second. One client writes such a value, and then a small one. No leader may
 /// change, and nothing may be written twice.
-pub fn large_values_trickle(world: &mut World<'_>) -> Lived {
+pub fn large_values_trickle(world: &mut World<'_>) -> RunResult {
     // The links would be too narrow for the applications.
     for machine in APPLICATIONS {
         world.hosts[machine].kill();
@@ -135,8 +135,8 @@ pub fn large_values_trickle(world: &mut World<'_>) -> Lived {
     let client = world.both_clients()[world.rng.random_range(0..2)].clone();
     let partition = world.one_of(&Vec::from_iter(unused_partitions()));
     let before = world.settled_epochs()?;
-    let bytes_per_second = (VALUE_BYTES as f64 / VALUE_TAKES.as_secs_f64()) as u32;
-    world.tell(format!(
+    let bytes_per_second = (VALUE_BYTES as f64 / VALUE_TRANSFER_TIME.as_secs_f64()) as u32;
+    world.add_to_story(format!(
         "each connection carries {bytes_per_second} bytes a second"
     ));
     world.all_packets = Some(Fate::Trickles { bytes_per_second });
@@ -145,7 +145,7 @@ pub fn large_values_trickle(world: &mut World<'_>) -> Lived {
         put(&client, partition, VALUE_BYTES).await?;
         Ok::<_, Error>(put(&client, partition, 1).await? - first)
     })?;
-    world.wait(VALUE_TAKES)?;
+    world.wait(VALUE_TRANSFER_TIME)?;
     world.all_packets = None;
     let entries = entries.map_err(|error| format!("a write over a narrow link fails: {error}"))?;
     let after = world.epochs()?;

@@ -29,7 +29,7 @@ use world::World;
 
 /// How long a packet between two nodes takes in one seed of seven, because a fast network hides timeouts that
 /// are too short. With longer delays, the simulated TCP would send every packet twice.
-const DISTANCES: [Duration; 2] = [Duration::from_millis(180), Duration::from_millis(110)];
+const LINK_LATENCIES: [Duration; 2] = [Duration::from_millis(180), Duration::from_millis(110)];
 
 /// Runs the phases of a seed. What happens depends on how the cluster reacts, so the faults are added to
 /// `plan` as they happen.
@@ -39,8 +39,8 @@ pub fn run(plan: &mut Plan, left_out: &LeftOut, record: &Path) -> Ended {
     let bootstrap_members = REPLICAS + if is_bootstrap { seed as usize % 3 } else { 0 };
     let mut world = World::new(plan, record, bootstrap_members);
     if seed % 7 == 6 && !left_out.contains(&Part::Kind(FaultKind::SlowNetwork)) {
-        world.distance = DISTANCES[seed as usize / 7 % DISTANCES.len()];
-        world.tell(format!(
+        world.distance = LINK_LATENCIES[seed as usize / 7 % LINK_LATENCIES.len()];
+        world.add_to_story(format!(
             "the nodes are far apart: a packet takes {:?}",
             world.distance
         ));
@@ -54,7 +54,7 @@ pub fn run(plan: &mut Plan, left_out: &LeftOut, record: &Path) -> Ended {
             read_back = beginning::run(&mut world, left_out)?;
             return Ok(());
         }
-        world.found();
+        world.bootstrap_cluster();
         world.converge()?;
         for (number, (kind, phase)) in phases::draw(seed).into_iter().enumerate() {
             if !left_out.contains(&Part::Fault(number)) && !left_out.contains(&Part::Kind(kind)) {

@@ -1,7 +1,7 @@
 //! What operators do. They run the code of the real commands, are interrupted, and try again when a command fails.
 
 use super::takeovers::BadLink;
-use super::world::{Lived, OPERATORS, ROUTER, SECOND, Slot, World};
+use super::world::{OPERATORS, ROUTER, ResultSlot, RunResult, SECOND, World};
 use crate::cluster::process::{CLUSTER, PORT};
 use crate::plan::FaultKind;
 use crate::saved::Saved;
@@ -20,7 +20,7 @@ const ATTEMPTS: u32 = 8;
 
 /// How a data directory is made.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Making {
+pub enum DirectorySetup {
     Init,
     InitWaitingForAll,
     Rebuild,
@@ -39,19 +39,19 @@ impl World<'_> {
         self.one_of(&self.members())
     }
 
-    pub fn wait_up_to(&mut self, time: Duration) -> Lived {
+    pub fn wait_up_to(&mut self, time: Duration) -> RunResult {
         let time = time.mul_f64(self.rng.random());
         self.wait(time)
     }
 
-    pub fn layout(&mut self) -> Lived<Layout> {
+    pub fn layout(&mut self) -> RunResult<Layout> {
         let layout = self.ask(async |client| client.layout().await)?;
         layout.map_err(|error| format!("the file does not lead to the cluster: {error}"))
     }
 
     /// One of the operators begins a command, through the router or without it.
-    pub fn type_in(&mut self, operator: usize, command: &Command) -> Slot<Result<(), Failure>> {
-        self.tell(format!("operator {operator}: {}", words(command)));
+    pub fn begin_command(&mut self, operator: usize, command: &Command) -> ResultSlot<Result<(), Failure>> {
+        self.add_to_story(format!("operator {operator}: {}", command_line(command)));
         let client = match self.rng.random_ratio(1, 3) {
             true => Client::with_router(self.address(ROUTER, PORT).into(), ClientOptions::default())
                 .with_cluster_id(CLUSTER),
@@ -68,17 +68,17 @@ impl World<'_> {
 
     /// Runs a command until it succeeds. Sometimes the command is interrupted, or a node is away for a
     /// moment.
-    pub fn run(&mut self, command: &Command) -> Lived {
-        let mut slot = self.type_in(0, command);
+    pub fn run(&mut self, command: &Command) -> RunResult {
+        let mut slot = self.begin_command(0, command);
         let interruption = self.rng.random_range(0..6);
         if interruption < 2 {
             let time = self.one_of(&[SECOND / 2, 4 * SECOND]);
             let moment = self.now + time.mul_f64(self.rng.random());
-            self.until("time passes", |world| {
+            self.wait_until("time passes", |world| {
                 world.now >= moment || slot.lock().is_some()
             })?;
             match interruption {
-                0 => slot = self.type_in(0, command),
+                0 => slot = self.begin_command(0, command),
                 _ => self.disturb()?,
             }
         }
@@ -86,14 +86,14 @@ impl World<'_> {
             let Err(failure) = self.finish(&slot)? else {
                 return Ok(());
             };
-            self.tell(format!("it fails: {failure}"));
+            self.add_to_story(format!("it fails: {failure}"));
             self.wait(SECOND)?;
-            slot = self.type_in(0, command);
+            slot = self.begin_command(0, command);
         }
-        Err(format!("`{}` fails again and again", words(command)))
+        Err(format!("`{}` fails again and again", command_line(command)))
     }
 
-    fn disturb(&mut self) -> Lived {
+    fn disturb(&mut self) -> RunResult {
         let node = self.any_member();
         let kind = self.one_of(&[
             FaultKind::Kill,
@@ -105,19 +105,19 @@ impl World<'_> {
         let is_paused =
             faults.any(|fault| fault.kind == FaultKind::Pause && fault.machine == usize::from(node.0));
         match self.host(node).is_running() && !is_paused {
-            true => self.without(node, kind, |world| world.wait_up_to(SECOND)),
+            true => self.with_node_away(node, kind, |world| world.wait_up_to(SECOND)),
             false => Ok(()),
         }
     }
 
     /// Gives `node` a fault of this `kind` while `meanwhile` runs, and then brings the node back.
-    pub fn without(
+    pub fn with_node_away(
         &mut self,
         node: NodeId,
         kind: FaultKind,
-        meanwhile: impl FnOnce(&mut Self) -> Lived,
-    ) -> Lived {
-        self.tell(format!("{node} is away: {kind}"));
+        meanwhile: impl FnOnce(&mut Self) -> RunResult,
+    ) -> RunResult {
+        self.add_to_story(format!("{node} is away: {kind}"));
         self.with_fault(kind, node, |world| {
             match kind {
                 FaultKind::Pause | FaultKind::FullDisk | FaultKind::HungDisk => return meanwhile(world),
@@ -132,18 +132,18 @@ impl World<'_> {
                 FaultKind::PowerFailure => world.host(node).lose_power(),
                 _ => world.host(node).kill(),
             }
-            world.until("a node stops", |world| !world.host(node).is_running())?;
+            world.wait_until("a node stops", |world| !world.host(node).is_running())?;
             meanwhile(world)?;
             world.start(node);
             Ok(())
         })?;
-        self.tell(format!("{node} is back"));
+        self.add_to_story(format!("{node} is back"));
         Ok(())
     }
 
     /// Makes the data directory of `node`. A node that the configuration file does not name gets the other
     /// nodes from the cluster.
-    pub fn make(&mut self, node: NodeId, making: Making) -> Lived {
+    pub fn make_data_dir(&mut self, node: NodeId, making: DirectorySetup) -> RunResult {
         let mut config = self.config(node);
         let has_joined = usize::from(node.0) >= self.bootstrap_members;
         if has_joined {
@@ -154,21 +154,21 @@ impl World<'_> {
         let saved = self.saved.as_ref().map(Saved::path);
         self.host(node).command(move || {
             match making {
-                Making::Init | Making::InitWaitingForAll => {
+                DirectorySetup::Init | DirectorySetup::InitWaitingForAll => {
                     let options = InitOptions {
-                        waits_for_all: matches!(making, Making::InitWaitingForAll),
+                        waits_for_all: matches!(making, DirectorySetup::InitWaitingForAll),
                         skips_epochs: true,
                         layout,
                     };
                     Driver::init_with(&config.data, config.driver(), options)?
                 }
-                Making::Rebuild => drop(Driver::rebuild_with(
+                DirectorySetup::Rebuild => drop(Driver::rebuild_with(
                     &config.data,
                     config.driver(),
                     rebuild_id,
                     layout,
                 )?),
-                Making::Restore { waits_for_all } => {
+                DirectorySetup::Restore { waits_for_all } => {
                     let saved = saved.expect("there is a backup");
                     let restored = backup::restore_with(&saved, &config.data, config.driver(), waits_for_all);
                     restored.expect("the backup is whole, and the disk is healthy");
@@ -180,17 +180,17 @@ impl World<'_> {
     }
 
     /// Gives `node` an empty disk, and makes its directory there.
-    pub fn replace_disk(&mut self, node: NodeId, making: Making) -> Lived {
-        self.tell(format!("its new directory: {making:?}"));
+    pub fn replace_disk(&mut self, node: NodeId, making: DirectorySetup) -> RunResult {
+        self.add_to_story(format!("its new directory: {making:?}"));
         self.host(node).machine.replace_disk();
         self.nodes
             .entry(node)
             .and_modify(|node| node.is_told_address = true);
-        self.make(node, making)
+        self.make_data_dir(node, making)
     }
 
     /// Adds a node, and starts it. It often gets the address of one that has left.
-    pub fn add(&mut self) -> Lived<NodeId> {
+    pub fn add_node(&mut self) -> RunResult<NodeId> {
         let machine = self.one_of(&self.free_machines()[..2]);
         let address = self.address(machine, PORT).into();
         self.run(&Command::Add {
@@ -198,27 +198,27 @@ impl World<'_> {
             redis: None,
             balance: false,
         })?;
-        let node = self.place(machine);
-        let making = self.one_of(&[Making::Init, Making::InitWaitingForAll]);
-        self.make(node, making)?;
+        let node = self.place_node(machine);
+        let making = self.one_of(&[DirectorySetup::Init, DirectorySetup::InitWaitingForAll]);
+        self.make_data_dir(node, making)?;
         self.start(node);
         self.update_join();
         Ok(node)
     }
 
-    pub fn grow_to(&mut self, count: usize) -> Lived {
-        (self.members().len()..count).try_for_each(|_| self.add().map(drop))
+    pub fn grow_to(&mut self, count: usize) -> RunResult {
+        (self.members().len()..count).try_for_each(|_| self.add_node().map(drop))
     }
 
     /// Marks `node` as retired, so that it is no longer expected to stay.
-    pub fn give_up(&mut self, node: NodeId) {
+    pub fn mark_retired(&mut self, node: NodeId) {
         self.nodes.entry(node).and_modify(|node| node.is_retired = true);
         self.update_join();
     }
 
     /// Waits until a removed node has noticed its removal and stopped, and then frees its machine.
-    pub fn see_off(&mut self, node: NodeId) -> Lived {
-        self.until("a removed node stops", |world| !world.host(node).is_running())?;
+    pub fn await_removed_node_exit(&mut self, node: NodeId) -> RunResult {
+        self.wait_until("a removed node stops", |world| !world.host(node).is_running())?;
         self.nodes.remove(&node);
         Ok(())
     }
@@ -233,7 +233,7 @@ impl World<'_> {
 }
 
 /// The command as an operator types it after `katakv`.
-fn words(command: &Command) -> String {
+fn command_line(command: &Command) -> String {
     match command {
         Command::Add { address, .. } => format!("node add {address}"),
         Command::Readdress { node, address, .. } => format!("node address {node} {address}"),

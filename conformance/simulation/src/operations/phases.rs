@@ -1,7 +1,7 @@
 //! The phases of an operations run. Each phase begins with a cluster that has converged.
 
-use super::operator::Making;
-use super::world::{Lived, SECOND, World};
+use super::operator::DirectorySetup;
+use super::world::{RunResult, SECOND, World};
 use super::{detours, files, kubernetes, links, takeovers};
 use crate::cluster::host;
 use crate::cluster::process::{self, PORT};
@@ -17,19 +17,19 @@ use rand::{RngExt, SeedableRng};
 use std::time::Duration;
 
 /// A phase, with the kind of fault by which `--without` leaves it out.
-type Phase = (FaultKind, fn(&mut World<'_>) -> Lived);
+type Phase = (FaultKind, fn(&mut World<'_>) -> RunResult);
 
 const PHASES: [Phase; 16] = [
     (FaultKind::Move, upgrade),
     (FaultKind::Move, grow),
-    (FaultKind::Move, race),
-    (FaultKind::Move, neighbour_moves_in),
-    (FaultKind::Kill, long_sleep),
+    (FaultKind::Move, removal_races_with_move),
+    (FaultKind::Move, foreign_node_takes_address),
+    (FaultKind::Kill, replicas_move_during_absence),
     (FaultKind::Stop, one_address_changes),
     (FaultKind::Blackout, all_addresses_change),
     (FaultKind::LostDisk, lost_disk),
     (FaultKind::FullDisk, full_disk),
-    (FaultKind::WrongClock, wrong_clocks_visit),
+    (FaultKind::WrongClock, wrong_clocks_join_and_leave),
     (FaultKind::SlowDisk, slow_disks),
     (FaultKind::SlowNetwork, slow_links),
     (FaultKind::SlowNetwork, links::large_values_trickle),
@@ -70,33 +70,33 @@ pub fn draw(seed: u64) -> Vec<Phase> {
 
 /// The oldest bootstrap member is replaced, or removed if there are enough nodes. Sometimes it dies first,
 /// and stays down until the run ends.
-fn bootstrap_member_goes(world: &mut World<'_>) -> Lived {
+fn bootstrap_member_goes(world: &mut World<'_>) -> RunResult {
     let node = world.members()[0];
     if usize::from(node.0) >= REPLICAS {
         return Ok(());
     }
     let command = match world.members().len() {
-        REPLICAS => world.add().map(|heir| Command::Replace {
+        REPLICAS => world.add_node().map(|heir| Command::Replace {
             node,
             by: world.nodes[&heir].address.into(),
             redis: None,
         })?,
         _ => Command::Remove(node),
     };
-    world.give_up(node);
+    world.mark_retired(node);
     if world.rng.random_ratio(1, 3) {
-        world.tell(format!("{node} dies"));
+        world.add_to_story(format!("{node} dies"));
         world.host(node).kill();
         return world.with_fault(FaultKind::Kill, node, |world| world.run(&command));
     }
     world.run(&command)?;
-    world.see_off(node)
+    world.await_removed_node_exit(node)
 }
 
-fn upgrade(world: &mut World<'_>) -> Lived {
-    world.tell("a rolling restart, and `upgrade finish`".into());
+fn upgrade(world: &mut World<'_>) -> RunResult {
+    world.add_to_story("a rolling restart, and `upgrade finish`".into());
     for node in world.members() {
-        world.without(node, FaultKind::Stop, |_| Ok(()))?;
+        world.with_node_away(node, FaultKind::Stop, |_| Ok(()))?;
         world.converge()?;
     }
     let finished = world.ask(async |client| client.finish_upgrade().await)?;
@@ -106,16 +106,16 @@ fn upgrade(world: &mut World<'_>) -> Lived {
 }
 
 /// Two operators balance at once.
-fn grow(world: &mut World<'_>) -> Lived {
+fn grow(world: &mut World<'_>) -> RunResult {
     world.grow_to(REPLICAS + 1)?;
-    let rival = world.type_in(1, &Command::Balance);
+    let rival = world.begin_command(1, &Command::Balance);
     world.wait_up_to(SECOND)?;
     world.run(&Command::Balance)?;
     world.finish(&rival).map(drop)
 }
 
 /// Draws a move of a random partition to one of `heirs`. At least one of them must lack that partition.
-pub(super) fn any_move(world: &mut World<'_>, heirs: &[NodeId]) -> Lived<PlannedMove> {
+pub(super) fn any_move(world: &mut World<'_>, heirs: &[NodeId]) -> RunResult<PlannedMove> {
     let layout = world.layout()?;
     let partition = Partition(world.rng.random_range(0..PARTITIONS));
     let heirs = Vec::from_iter(
@@ -131,17 +131,17 @@ pub(super) fn any_move(world: &mut World<'_>, heirs: &[NodeId]) -> Lived<Planned
 
 /// One operator removes a node to which another operator moves a replica. The links between the leaders are
 /// slow.
-fn race(world: &mut World<'_>) -> Lived {
-    let node = world.add()?;
+fn removal_races_with_move(world: &mut World<'_>) -> RunResult {
+    let node = world.add_node()?;
     world.converge()?;
     let mut commands = [Command::Remove(node), Command::Move(any_move(world, &[node])?)];
     commands.shuffle(&mut world.rng);
-    world.give_up(node);
+    world.mark_retired(node);
     world.link_takes = SECOND / 10;
     world.with_fault(FaultKind::SlowNetwork, node, |world| {
-        let first = world.type_in(0, &commands[0]);
+        let first = world.begin_command(0, &commands[0]);
         world.wait_up_to(SECOND / 2)?;
-        let second = world.type_in(1, &commands[1]);
+        let second = world.begin_command(1, &commands[1]);
         // Either command may be refused.
         [first, second]
             .iter()
@@ -151,11 +151,11 @@ fn race(world: &mut World<'_>) -> Lived {
     if !world.layout()?.is_removed(node) {
         world.run(&Command::Remove(node))?;
     }
-    world.see_off(node)
+    world.await_removed_node_exit(node)
 }
 
 /// The address of a bootstrap member goes to a node of another cluster, which has the same number.
-fn neighbour_moves_in(world: &mut World<'_>) -> Lived {
+fn foreign_node_takes_address(world: &mut World<'_>) -> RunResult {
     bootstrap_member_goes(world)?;
     let free = world.free_machines();
     let machines = [0, 1, 2].map(|id| {
@@ -166,7 +166,7 @@ fn neighbour_moves_in(world: &mut World<'_>) -> Lived {
         }
     });
     let nodes = Nodes::from(machines.map(|machine| world.address(machine, PORT)));
-    world.tell(format!(
+    world.add_to_story(format!(
         "another cluster begins at {:?}",
         machines.map(|machine| world.address(machine, PORT))
     ));
@@ -186,7 +186,7 @@ fn neighbour_moves_in(world: &mut World<'_>) -> Lived {
 
 /// While a node is down or paused, one of its partitions moves all its replicas to other nodes, or all but
 /// that node's.
-fn long_sleep(world: &mut World<'_>) -> Lived {
+fn replicas_move_during_absence(world: &mut World<'_>) -> RunResult {
     world.grow_to(2 * REPLICAS)?;
     let PlannedMove {
         partition,
@@ -201,7 +201,7 @@ fn long_sleep(world: &mut World<'_>) -> Lived {
         .partition(|node| layout.holds(*node, partition));
     old.sort_by_key(|node| *node != sleeper);
     let kind = world.one_of(&[FaultKind::Kill, FaultKind::Pause]);
-    world.without(sleeper, kind, |world| {
+    world.with_node_away(sleeper, kind, |world| {
         let mut moves = old.into_iter().zip(new).skip(stays.into());
         moves.try_for_each(|(from, to)| world.run(&Command::Move(PlannedMove { partition, from, to })))?;
         world.wait(SECOND)
@@ -224,7 +224,7 @@ pub fn next_address(world: &mut World<'_>, node: NodeId, is_told: bool) -> Comma
 
 /// One node gets a new address. The operator's command comes while the node still runs, or when it is already
 /// down.
-pub fn one_address_changes(world: &mut World<'_>) -> Lived {
+pub fn one_address_changes(world: &mut World<'_>) -> RunResult {
     let node = world.any_member();
     let is_down = world.rng.random();
     let command = next_address(world, node, is_down);
@@ -232,13 +232,13 @@ pub fn one_address_changes(world: &mut World<'_>) -> Lived {
         world.run(&command)?;
         world.wait(3 * SECOND)?;
     }
-    world.without(node, FaultKind::Stop, |world| world.run(&command))
+    world.with_node_away(node, FaultKind::Stop, |world| world.run(&command))
 }
 
 /// All nodes get new addresses. If the setting `nodes` names all of them, it is enough to correct that
 /// setting. Otherwise the nodes find each other by `join`, and the operator then announces each address.
-pub fn all_addresses_change(world: &mut World<'_>) -> Lived {
-    world.tell("all nodes get new addresses".into());
+pub fn all_addresses_change(world: &mut World<'_>) -> RunResult {
+    world.add_to_story("all nodes get new addresses".into());
     let members = world.members();
     let are_named = members.iter().all(|node| usize::from(node.0) < REPLICAS);
     world.with_fault(FaultKind::Blackout, members[0], |world| {
@@ -258,29 +258,33 @@ pub fn all_addresses_change(world: &mut World<'_>) -> Lived {
     })
 }
 
-fn lost_disk(world: &mut World<'_>) -> Lived {
+fn lost_disk(world: &mut World<'_>) -> RunResult {
     let node = world.any_member();
-    let making = world.one_of(&[Making::Init, Making::InitWaitingForAll, Making::Rebuild]);
-    world.without(node, FaultKind::LostDisk, |world| {
+    let making = world.one_of(&[
+        DirectorySetup::Init,
+        DirectorySetup::InitWaitingForAll,
+        DirectorySetup::Rebuild,
+    ]);
+    world.with_node_away(node, FaultKind::LostDisk, |world| {
         world.replace_disk(node, making)
     })
 }
 
 /// A replica moves away from a node with a full disk. That node must free the replica's space, and accept no
 /// new replica.
-fn full_disk(world: &mut World<'_>) -> Lived {
+fn full_disk(world: &mut World<'_>) -> RunResult {
     world.grow_to(REPLICAS + 1)?;
     world.converge()?;
     let away @ PlannedMove { partition, from, to } = any_move(world, &world.members())?;
-    world.tell(format!("the disk of {from} is full"));
+    world.add_to_story(format!("the disk of {from} is full"));
     world.with_fault(FaultKind::FullDisk, from, |world| {
         world.wait(SECOND)?;
         world.run(&Command::Move(away))?;
-        world.within(10 * SECOND, "a full node gives up what has moved", |status| {
+        world.await_status(10 * SECOND, "a full node gives up what has moved", |status| {
             let own = status.nodes.get(usize::from(from.0)).and_then(Option::as_ref);
             own.is_some_and(|own| own.partitions.iter().all(|held| held.partition != partition))
         })?;
-        let back = world.type_in(
+        let back = world.begin_command(
             0,
             &Command::Move(PlannedMove {
                 partition,
@@ -297,23 +301,23 @@ fn full_disk(world: &mut World<'_>) -> Lived {
 }
 
 /// One node after the other joins with a wrong clock, and is removed. Together they would be a majority.
-fn wrong_clocks_visit(world: &mut World<'_>) -> Lived {
+fn wrong_clocks_join_and_leave(world: &mut World<'_>) -> RunResult {
     for _ in 0..=world.members().len() {
-        let node = world.add()?;
-        world.tell(format!("the clock of {node} is a day ahead"));
+        let node = world.add_node()?;
+        world.add_to_story(format!("the clock of {node} is a day ahead"));
         world.with_fault(FaultKind::WrongClock, node, |world| {
             world.wait_up_to(SECOND / 2)?;
-            world.give_up(node);
+            world.mark_retired(node);
             world.run(&Command::Remove(node))?;
-            world.see_off(node)
+            world.await_removed_node_exit(node)
         })?;
     }
     Ok(())
 }
 
-fn slow_disks(world: &mut World<'_>) -> Lived {
+fn slow_disks(world: &mut World<'_>) -> RunResult {
     let sync = Duration::from_millis(world.one_of(&[100, 200, 200, 500, 1000, 2000]));
-    world.tell(format!("a sync takes {sync:?} on all disks"));
+    world.add_to_story(format!("a sync takes {sync:?} on all disks"));
     world.hosts.iter_mut().for_each(|host| host.sync_takes = sync);
     fail_over(world, FaultKind::SlowDisk, sync)?;
     world
@@ -323,20 +327,20 @@ fn slow_disks(world: &mut World<'_>) -> Lived {
     Ok(())
 }
 
-fn slow_links(world: &mut World<'_>) -> Lived {
+fn slow_links(world: &mut World<'_>) -> RunResult {
     world.link_takes = Duration::from_millis(world.rng.random_range(100..=300));
-    world.tell(format!("a packet between nodes takes {:?}", world.link_takes));
+    world.add_to_story(format!("a packet between nodes takes {:?}", world.link_takes));
     fail_over(world, FaultKind::SlowNetwork, 2 * world.link_takes)?;
     world.link_takes = Duration::ZERO;
     Ok(())
 }
 
 /// A node restarts, or stays away. Each partition must have a leader in a time that fits the `delay`.
-fn fail_over(world: &mut World<'_>, cause: FaultKind, delay: Duration) -> Lived {
+fn fail_over(world: &mut World<'_>, cause: FaultKind, delay: Duration) -> RunResult {
     let node = world.any_member();
     let kind = world.one_of(&[FaultKind::Kill, FaultKind::Stop]);
     let all_serve = |world: &mut World<'_>| {
-        world.within(
+        world.await_status(
             delay.max(2 * world.distance) * ELECTION_DELAYS_MAX,
             "each partition has a leader",
             |status| partitions(status).all(|of| of.leader.is_some()),
@@ -345,8 +349,8 @@ fn fail_over(world: &mut World<'_>, cause: FaultKind, delay: Duration) -> Lived 
     world.with_fault(cause, node, |world| {
         world.wait_up_to(3 * delay)?;
         match world.rng.random() {
-            true => world.without(node, kind, all_serve)?,
-            false => world.without(node, kind, |_| Ok(()))?,
+            true => world.with_node_away(node, kind, all_serve)?,
+            false => world.with_node_away(node, kind, |_| Ok(()))?,
         }
         all_serve(world)
     })

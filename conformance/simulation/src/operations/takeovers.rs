@@ -3,7 +3,9 @@
 
 use super::convergence::get;
 use super::links::{put, unused_partitions};
-use super::world::{APPLICATIONS, File, HTTP_PORT, INSPECTOR, Lived, OPERATORS, ROUTER, SECOND, World};
+use super::world::{
+    APPLICATIONS, ConfigFile, HTTP_PORT, INSPECTOR, OPERATORS, ROUTER, RunResult, SECOND, World,
+};
 use crate::plan::FaultKind;
 use katakv_client::client::{AckLevel, Error, Session};
 use katakv_core::{NodeId, Partition, REPLICAS};
@@ -17,13 +19,13 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
 /// The longest wait of a write during a failover on a fast network.
-const FAILOVER: Duration = Duration::from_millis(1500);
+const FAILOVER_WAIT_MAX: Duration = Duration::from_millis(1500);
 /// How many values of `VALUE_BYTES` a node misses. Over the narrow link they take six seconds.
 const MISSED_VALUES: usize = 60;
 const VALUE_BYTES: usize = 2 << 10;
 const NARROW_BYTES_PER_SECOND: u32 = 20 << 10;
 /// The share of its packets that a bad cable loses.
-const LOSS: f64 = 0.15;
+const BAD_CABLE_LOSS_RATE: f64 = 0.15;
 /// How long nodes may take to notice a fault.
 pub const NOTICED_WITHIN: Duration = Duration::from_secs(8);
 /// The ways in which a node comes to miss writes.
@@ -54,7 +56,7 @@ impl BadLink {
                 return (is_between_nodes && to == machine).then_some(Fate::Trickles { bytes_per_second });
             }
             BadLink::Lossy(machine) => {
-                is_between_nodes && [from, to].contains(&machine) && rng.random_bool(LOSS)
+                is_between_nodes && [from, to].contains(&machine) && rng.random_bool(BAD_CABLE_LOSS_RATE)
             }
             BadLink::Cut(one, other) => [from, to] == [one, other],
             BadLink::CutFromPeers(machine) => is_between_nodes && [from, to].contains(&machine),
@@ -68,7 +70,7 @@ impl BadLink {
 
 impl World<'_> {
     /// A partition that the applications do not use, and its replicas in any order.
-    pub(super) fn any_group(&mut self) -> Lived<(Partition, [NodeId; REPLICAS])> {
+    pub(super) fn any_group(&mut self) -> RunResult<(Partition, [NodeId; REPLICAS])> {
         let partition = self.one_of(&Vec::from_iter(unused_partitions()));
         let mut replicas = self.layout()?.replicas(partition);
         replicas.shuffle(&mut self.rng);
@@ -76,7 +78,7 @@ impl World<'_> {
     }
 
     /// Transfers the leadership of `partition` to `node`, in as many attempts as that takes.
-    pub fn make_leader(&mut self, node: NodeId, partition: Partition) -> Lived {
+    pub fn make_leader(&mut self, node: NodeId, partition: Partition) -> RunResult {
         let end = self.now + 30 * SECOND;
         while let Err(error) =
             self.ask(async move |client| client.transfer_leadership(partition, node).await)?
@@ -90,12 +92,12 @@ impl World<'_> {
 
     /// Makes `node` lag: it misses many writes to `partition` during the fault `absence`, and then returns on
     /// a link with little bandwidth.
-    pub fn fall_behind(&mut self, node: NodeId, partition: Partition, absence: FaultKind) -> Lived {
+    pub fn fall_behind(&mut self, node: NodeId, partition: Partition, absence: FaultKind) -> RunResult {
         // The link would be too narrow for the applications.
         for machine in APPLICATIONS {
             self.hosts[machine].kill();
         }
-        self.without(node, absence, |world| {
+        self.with_node_away(node, absence, |world| {
             world.wait(2 * SECOND)?;
             let written = world.ask(async move |client| {
                 let keys = (0..).map(|number| format!("missed-{number}"));
@@ -108,7 +110,7 @@ impl World<'_> {
                 }
                 Ok::<_, Error>(())
             })?;
-            world.tell(format!(
+            world.add_to_story(format!(
                 "{node} has missed much of {partition}, and its link is narrow"
             ));
             written.map_err(|error| format!("a write fails while one node is away: {error}"))
@@ -118,7 +120,12 @@ impl World<'_> {
     }
 
     /// Whether the HTTP `probe` of `node` succeeds within `time`.
-    pub fn agrees(&mut self, node: NodeId, probe: &'static str, time: Duration) -> Lived<bool> {
+    pub fn probe_succeeds_within(
+        &mut self,
+        node: NodeId,
+        probe: &'static str,
+        time: Duration,
+    ) -> RunResult<bool> {
         let end = self.now + time;
         let server = self.address(self.nodes[&node].machine, HTTP_PORT);
         while self.now < end {
@@ -131,16 +138,16 @@ impl World<'_> {
     }
 
     /// A client writes to `partition` while `meanwhile` happens. No write may take longer than `wait_max`.
-    fn writing(
+    fn with_write_load(
         &mut self,
         partition: Partition,
         wait_max: Duration,
-        meanwhile: impl FnOnce(&mut Self) -> Lived,
-    ) -> Lived {
+        meanwhile: impl FnOnce(&mut Self) -> RunResult,
+    ) -> RunResult {
         // Give the client the current addresses. With only the original ones, it would wait for those
         // whatever happens meanwhile.
         let nodes = self.converged.1.to_nodes();
-        let file = File {
+        let file = ConfigFile {
             nodes,
             join: Vec::new(),
         };
@@ -167,15 +174,15 @@ impl World<'_> {
     }
 
     /// Restarts `node` while a client writes to `partition`. No write may wait for longer than a failover.
-    pub fn restart_under_load(&mut self, node: NodeId, partition: Partition) -> Lived {
-        self.writing(partition, FAILOVER, |world| {
-            world.without(node, FaultKind::Stop, |world| world.wait(2 * FAILOVER))
+    pub fn restart_under_load(&mut self, node: NodeId, partition: Partition) -> RunResult {
+        self.with_write_load(partition, FAILOVER_WAIT_MAX, |world| {
+            world.with_node_away(node, FaultKind::Stop, |world| world.wait(2 * FAILOVER_WAIT_MAX))
         })
     }
 
     /// Restarts `node` under load if `/stopz` allows that within `time`. Returns whether it did.
-    fn restart_if_allowed(&mut self, node: NodeId, partition: Partition, time: Duration) -> Lived<bool> {
-        let may_stop = self.agrees(node, "/stopz", time)?;
+    fn restart_if_allowed(&mut self, node: NodeId, partition: Partition, time: Duration) -> RunResult<bool> {
+        let may_stop = self.probe_succeeds_within(node, "/stopz", time)?;
         if may_stop {
             self.restart_under_load(node, partition)?;
         }
@@ -185,13 +192,13 @@ impl World<'_> {
 
 /// One node returns far behind, and then another one is restarted. The operator waits for the first one's
 /// `/readyz`, or for the second one's `/stopz`, or leaves the stop to Kubernetes.
-pub fn a_restart_follows_a_long_absence(world: &mut World<'_>) -> Lived {
+pub fn a_restart_follows_a_long_absence(world: &mut World<'_>) -> RunResult {
     let (partition, [first, second, _]) = world.any_group()?;
     let absence = world.one_of(&ABSENCES);
     world.fall_behind(first, partition, absence)?;
     let may_stop = match world.rng.random_range(0..4) {
-        0 => world.agrees(first, "/readyz", 30 * SECOND)?,
-        1 => world.agrees(second, "/stopz", 30 * SECOND)?,
+        0 => world.probe_succeeds_within(first, "/readyz", 30 * SECOND)?,
+        1 => world.probe_succeeds_within(second, "/stopz", 30 * SECOND)?,
         2 => world.begin_eviction(second)?,
         _ => world.run_pre_stop_hook(second)?,
     };
@@ -205,7 +212,7 @@ pub fn a_restart_follows_a_long_absence(world: &mut World<'_>) -> Lived {
 }
 
 /// The operator wants to restart each replica of a partition while one of them has a fault.
-pub fn restarts_meet_another_fault(world: &mut World<'_>) -> Lived {
+pub fn restarts_meet_another_fault(world: &mut World<'_>) -> RunResult {
     let (partition, replicas @ [faulty, other, _]) = world.any_group()?;
     let [machine, other] = [faulty, other].map(|node| world.nodes[&node].machine);
     let (kind, bad_link) = world.one_of(&[
@@ -213,7 +220,7 @@ pub fn restarts_meet_another_fault(world: &mut World<'_>) -> Lived {
         (FaultKind::PacketLoss, Some(BadLink::Lossy(machine))),
         (FaultKind::FullDisk, None),
     ]);
-    world.tell(format!("{faulty} has a fault: {kind}"));
+    world.add_to_story(format!("{faulty} has a fault: {kind}"));
     world.bad_link = bad_link;
     world.with_fault(kind, faulty, |world| {
         world.wait(NOTICED_WITHIN)?;
@@ -226,20 +233,22 @@ pub fn restarts_meet_another_fault(world: &mut World<'_>) -> Lived {
 
 /// The operator transfers leadership to a node that is far behind. Writes go on, and the node leads in the
 /// end.
-pub fn leadership_goes_to_a_node_far_behind(world: &mut World<'_>) -> Lived {
+pub fn leadership_goes_to_a_node_far_behind(world: &mut World<'_>) -> RunResult {
     let (partition, [node, ..]) = world.any_group()?;
     world.fall_behind(node, partition, FaultKind::Stop)?;
-    world.tell(format!("transfer-leadership {partition} --to {node}"));
-    world.writing(partition, FAILOVER, |world| world.make_leader(node, partition))?;
+    world.add_to_story(format!("transfer-leadership {partition} --to {node}"));
+    world.with_write_load(partition, FAILOVER_WAIT_MAX, |world| {
+        world.make_leader(node, partition)
+    })?;
     world.bad_link = None;
     world.start_clients();
     Ok(())
 }
 
 /// A node loses some of its packets. Once the others have noticed, it gets no leadership.
-pub fn a_cable_is_bad(world: &mut World<'_>) -> Lived {
+pub fn a_cable_is_bad(world: &mut World<'_>) -> RunResult {
     let (_, [node, ..]) = world.any_group()?;
-    world.tell(format!("{node} loses some of its packets"));
+    world.add_to_story(format!("{node} loses some of its packets"));
     world.bad_link = Some(BadLink::Lossy(world.nodes[&node].machine));
     world.with_fault(FaultKind::PacketLoss, node, |world| {
         world.wait(NOTICED_WITHIN)?;
@@ -270,13 +279,13 @@ pub fn a_cable_is_bad(world: &mut World<'_>) -> Lived {
 
 /// The link between the preferred leader of a partition and another replica is cut, while the third replica
 /// leads. The balancer must leave the leadership there, or the partition would lose one of its copies.
-pub fn the_balancer_meets_a_cut_link(world: &mut World<'_>) -> Lived {
+pub fn the_balancer_meets_a_cut_link(world: &mut World<'_>) -> RunResult {
     let (partition, mut replicas) = world.any_group()?;
     let place = usize::from(partition.0);
     let preferred = world.layout()?.placement().leaders()[place];
     replicas.sort_by_key(|node| *node != preferred);
     let [_, other, third] = replicas;
-    world.tell(format!(
+    world.add_to_story(format!(
         "the link between {preferred} and {other} is cut, and {third} gets {partition}"
     ));
     let [from, to] = [preferred, other].map(|node| world.nodes[&node].machine);
@@ -297,19 +306,19 @@ pub fn the_balancer_meets_a_cut_link(world: &mut World<'_>) -> Lived {
 }
 
 /// A node needs a snapshot, but the time between two network outages is too short to send all of it.
-pub fn outages_interrupt_a_snapshot(world: &mut World<'_>) -> Lived {
+pub fn outages_interrupt_a_snapshot(world: &mut World<'_>) -> RunResult {
     let (partition, [node, ..]) = world.any_group()?;
     for host in &world.hosts {
         host.machine.set_real_transfer_timeout(true);
     }
     world.fall_behind(node, partition, FaultKind::Stop)?;
     let mut outages = 0;
-    while !world.agrees(node, "/readyz", world.with_round_trips(4 * SECOND))? {
+    while !world.probe_succeeds_within(node, "/readyz", world.with_round_trips(4 * SECOND))? {
         if outages == 8 {
             return Err(format!("{node} never gets its snapshot of {partition}"));
         }
         outages += 1;
-        world.without(node, FaultKind::Isolation, |world| world.wait(2 * SECOND))?;
+        world.with_node_away(node, FaultKind::Isolation, |world| world.wait(2 * SECOND))?;
     }
     for host in &world.hosts {
         host.machine.set_real_transfer_timeout(false);
@@ -320,13 +329,13 @@ pub fn outages_interrupt_a_snapshot(world: &mut World<'_>) -> Lived {
 }
 
 /// A leader is reachable only by its peers. The applications go on, so their retries are forwarded too.
-pub fn clients_cannot_reach_a_leader(world: &mut World<'_>) -> Lived {
+pub fn clients_cannot_reach_a_leader(world: &mut World<'_>) -> RunResult {
     let (partition, [other, ..]) = world.any_group()?;
     let node = world.leaders()?[usize::from(partition.0)].unwrap_or(other);
-    world.tell(format!("neither the router nor a client reaches {node}"));
+    world.add_to_story(format!("neither the router nor a client reaches {node}"));
     world.bad_link = Some(BadLink::CutFromClients(world.nodes[&node].machine));
     world.with_fault(FaultKind::CutLink, node, |world| {
-        world.writing(partition, 2 * FAILOVER, |world| world.wait(6 * SECOND))
+        world.with_write_load(partition, 2 * FAILOVER_WAIT_MAX, |world| world.wait(6 * SECOND))
     })?;
     world.bad_link = None;
     Ok(())

@@ -40,21 +40,21 @@ pub const SECOND: Duration = Duration::from_secs(1);
 /// write.
 const FAILOVER_ROUND_TRIPS: u32 = 12;
 /// A wait that takes longer than this counts as a hang.
-const ENDLESS: Duration = Duration::from_secs(120);
+const HANG_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The result of a part of an operations run. An error describes a broken guarantee, and ends the run.
-pub type Lived<T = ()> = Result<T, String>;
+pub type RunResult<T = ()> = Result<T, String>;
 /// Where a process leaves its result.
-pub type Slot<T> = Arc<Mutex<Option<T>>>;
+pub type ResultSlot<T> = Arc<Mutex<Option<T>>>;
 
 /// The configuration file. Operators keep `join` current, and leave `nodes` as it was at the bootstrap.
 #[derive(Clone)]
-pub struct File {
+pub struct ConfigFile {
     pub nodes: Nodes,
     pub join: Vec<Address>,
 }
 
-impl File {
+impl ConfigFile {
     pub fn client(&self) -> Client {
         let client = Client::with_nodes(self.nodes.clone(), ClientOptions::default());
         client.with_cluster_id(CLUSTER).with_join(self.join.clone())
@@ -86,7 +86,7 @@ pub struct World<'a> {
     /// How many nodes the first configuration has.
     pub bootstrap_members: usize,
     pub nodes: BTreeMap<NodeId, Node>,
-    pub file: Arc<Mutex<File>>,
+    pub file: Arc<Mutex<ConfigFile>>,
     /// When the cluster last converged, and to which layout.
     pub converged: (Duration, Layout),
     /// The nodes of another cluster.
@@ -126,7 +126,7 @@ impl<'a> World<'a> {
             bootstrap_members,
             nodes: BTreeMap::new(),
             converged: (Duration::ZERO, Layout::of(&nodes)),
-            file: Arc::new(Mutex::new(File { nodes, join })),
+            file: Arc::new(Mutex::new(ConfigFile { nodes, join })),
             neighbour: None,
             link_takes: Duration::ZERO,
             distance: Duration::ZERO,
@@ -136,13 +136,13 @@ impl<'a> World<'a> {
             saved: None,
         };
         for machine in 0..bootstrap_members {
-            world.place(machine);
+            world.place_node(machine);
         }
         world
     }
 
     /// Starts the bootstrap members and their clients.
-    pub fn found(&mut self) {
+    pub fn bootstrap_cluster(&mut self) {
         for id in self.members() {
             let config = self.config(id);
             self.host(id).initialize(config);
@@ -155,7 +155,7 @@ impl<'a> World<'a> {
     }
 
     /// Places a node with the next id on `machine`, with an empty disk.
-    pub fn place(&mut self, machine: usize) -> NodeId {
+    pub fn place_node(&mut self, machine: usize) -> NodeId {
         let id = NodeId(self.plan.nodes as u8);
         let address = self.address(machine, PORT);
         self.plan.nodes += 1;
@@ -255,11 +255,11 @@ impl<'a> World<'a> {
             let number = number + 100 * self.hosts[machine].starts;
             let rng = StdRng::seed_from_u64(self.plan.seed.first() ^ u64::from(number) << 32);
             self.begin(machine, async move {
-                let until = Instant::now() + 100 * ENDLESS;
+                let until = Instant::now() + 100 * HANG_TIMEOUT;
                 run_client(
                     number,
                     connect,
-                    process::read_takes(is_routed),
+                    process::direct_read_latency(is_routed),
                     Habits::USUAL,
                     rng,
                     &history,
@@ -275,8 +275,8 @@ impl<'a> World<'a> {
         &mut self,
         machine: usize,
         work: impl Future<Output = T> + Send + 'static,
-    ) -> Slot<T> {
-        let slot = Slot::default();
+    ) -> ResultSlot<T> {
+        let slot = ResultSlot::default();
         let result = Arc::clone(&slot);
         self.hosts[machine].kill();
         let main = async move {
@@ -289,13 +289,13 @@ impl<'a> World<'a> {
     }
 
     /// Lets time pass until a process has its result.
-    pub fn finish<T>(&mut self, slot: &Slot<T>) -> Lived<T> {
-        self.until("a command ends", |_| slot.lock().is_some())?;
+    pub fn finish<T>(&mut self, slot: &ResultSlot<T>) -> RunResult<T> {
+        self.wait_until("a command ends", |_| slot.lock().is_some())?;
         Ok(slot.lock().take().expect("it is there"))
     }
 
     /// Runs `question` with a client that has the current configuration file, and waits for the result.
-    pub fn ask<F>(&mut self, question: impl FnOnce(Client) -> F) -> Lived<F::Output>
+    pub fn ask<F>(&mut self, question: impl FnOnce(Client) -> F) -> RunResult<F::Output>
     where
         F: Future<Output: Send> + Send + 'static,
     {
@@ -309,7 +309,7 @@ impl<'a> World<'a> {
     pub fn ask_all_nodes<F>(
         &mut self,
         question: impl FnOnce(Client) -> F + Send + 'static,
-    ) -> Lived<F::Output>
+    ) -> RunResult<F::Output>
     where
         F: Future<Output: Send> + Send + 'static,
     {
@@ -324,13 +324,13 @@ impl<'a> World<'a> {
         time + FAILOVER_ROUND_TRIPS * 2 * self.distance
     }
 
-    pub fn wait(&mut self, time: Duration) -> Lived {
+    pub fn wait(&mut self, time: Duration) -> RunResult {
         let end = self.now + time;
-        self.until("time passes", |world| world.now >= end)
+        self.wait_until("time passes", |world| world.now >= end)
     }
 
-    pub fn until(&mut self, what: &str, holds: impl Fn(&mut World<'_>) -> bool) -> Lived {
-        let end = self.now + ENDLESS;
+    pub fn wait_until(&mut self, what: &str, holds: impl Fn(&mut World<'_>) -> bool) -> RunResult {
+        let end = self.now + HANG_TIMEOUT;
         while !holds(self) {
             self.step()?;
             if self.now > end {
@@ -341,7 +341,7 @@ impl<'a> World<'a> {
     }
 
     /// Adds a line to the story, which is printed if the run fails.
-    pub fn tell(&mut self, what: String) {
+    pub fn add_to_story(&mut self, what: String) {
         self.plan.told.push((self.now, self.phase, what));
     }
 
@@ -351,8 +351,8 @@ impl<'a> World<'a> {
         &mut self,
         kind: FaultKind,
         node: NodeId,
-        meanwhile: impl FnOnce(&mut Self) -> Lived<T>,
-    ) -> Lived<T> {
+        meanwhile: impl FnOnce(&mut Self) -> RunResult<T>,
+    ) -> RunResult<T> {
         let place = self.plan.faults.len();
         self.plan
             .faults
@@ -391,7 +391,7 @@ impl<'a> World<'a> {
             .collect()
     }
 
-    fn step(&mut self) -> Lived {
+    fn step(&mut self) -> RunResult {
         let step = Step {
             faults: &self.faults_of_machines(),
             hosts: &mut self.hosts,

@@ -18,18 +18,18 @@ use std::time::Duration;
 const ATTEMPTS: u32 = 4;
 const BEGINS_WITHIN: Duration = Duration::from_secs(5);
 /// Shorter than an election timeout.
-const BRIEF: Duration = Duration::from_millis(150);
+const BRIEF_FAULT_TIME: Duration = Duration::from_millis(150);
 /// Long enough for a failover, and for the health checks to notice a fault.
-const NOTICED: Duration = Duration::from_millis(1200);
+const NOTICED_FAULT_TIME: Duration = Duration::from_millis(1200);
 /// Long enough for a leader to slow its heartbeats down, and for the followers to miss some.
-const IDLE: Duration = Duration::from_secs(3);
+const IDLE_TIME: Duration = Duration::from_secs(3);
 pub const UNTIL_HEALED: Duration = Duration::from_hours(1);
 /// Two writes of this size make a checkpoint due.
 pub const BULK_BYTES: usize = 2 << 10;
 /// With this severity, a disk delays its tables by up to 170 ms.
-const SLOW_TABLES: f64 = 0.335;
+const SLOW_TABLES_SEVERITY: f64 = 0.335;
 /// With this severity, a packet takes up to 90 ms, and a move is neither limited nor undone.
-const MILD: f64 = 0.3;
+const MILD_SEVERITY: f64 = 0.3;
 
 pub(crate) struct Injector {
     pub(super) outage: Outage,
@@ -53,7 +53,7 @@ impl Injector {
     /// Provokes the work, and returns when the fault begins. Fails if the work never begins.
     pub fn inject(&mut self, cluster: &mut Cluster<'_>, round: u32) -> anyhow::Result<()> {
         for attempt in 0..ATTEMPTS {
-            if let Some(victim) = self.provoke(cluster, round, attempt)? {
+            if let Some(victim) = self.provoke_work(cluster, round, attempt)? {
                 cluster.add_fault(self.main_fault(victim, round));
                 return Ok(());
             }
@@ -66,14 +66,19 @@ impl Injector {
     }
 
     /// Lets the fault last. If the cluster must mask it, it lasts until a write has succeeded.
-    pub fn endure(&mut self, cluster: &mut Cluster<'_>) -> anyhow::Result<()> {
+    pub fn let_fault_last(&mut self, cluster: &mut Cluster<'_>) -> anyhow::Result<()> {
         let fault = cluster.plan.faults.last().expect("a fault was injected").clone();
         let is_down = fault.keeps_down(fault.machine, true, cluster.now);
         let until = if self.outage.kind.is_masked() {
             finish(cluster, self.probe.write(0, AckLevel::Quorum))?;
-            fault.begins + if is_down { BRIEF } else { NOTICED }
+            fault.begins
+                + if is_down {
+                    BRIEF_FAULT_TIME
+                } else {
+                    NOTICED_FAULT_TIME
+                }
         } else {
-            fault.ends.max(fault.begins + BRIEF)
+            fault.ends.max(fault.begins + BRIEF_FAULT_TIME)
         };
         let bytes = if fault.kind == FaultKind::ColdBlock {
             BULK_BYTES
@@ -110,7 +115,7 @@ impl Injector {
 
     /// Provokes the work. Once it is under way, returns the victim: the leader in even rounds, and a follower
     /// in odd ones.
-    fn provoke(
+    fn provoke_work(
         &mut self,
         cluster: &mut Cluster<'_>,
         round: u32,
@@ -125,12 +130,12 @@ impl Injector {
             Work::Election => vec![follower, third],
             Work::Rollback => vec![leader],
             Work::CatchUp | Work::SnapshotTransfer | Work::SnapshotInstall => vec![follower],
-            Work::Move => vec![self.spare()],
+            Work::Move => vec![self.spare_node()],
             Work::Congestion => self.replicas.into(),
             _ => vec![victim],
         };
         self.prepare(cluster, victim, attempt)?;
-        self.slow_down(cluster, workers[0]);
+        self.slow_down_disks(cluster, workers[0]);
         let injection = match kind {
             FaultKind::AimedPowerFailure => Injection::PowerFailure(round),
             FaultKind::DiskError => Injection::Error(round),
@@ -162,11 +167,11 @@ impl Injector {
             Work::Rollback => victim = [self.replicas[0], worker][turn],
             Work::Move => victim = [leader, worker][turn],
             Work::Idleness => {
-                cluster.run_until(IDLE, || false)?;
+                cluster.run_until(IDLE_TIME, || false)?;
                 let mut lately = cluster
                     .reached
                     .iter()
-                    .filter(|(time, ..)| *time + IDLE > cluster.now);
+                    .filter(|(time, ..)| *time + IDLE_TIME > cluster.now);
                 let has_voted = lately.any(|(.., event)| *event == Work::Election.mechanism());
                 ensure!(!has_voted, "an idle, healthy cluster holds an election");
             }
@@ -202,12 +207,12 @@ impl Injector {
             Work::Recovery => {
                 cluster.add_fault(Fault {
                     begins: 4 * STEP,
-                    ..self.fault(PowerFailure, victim, BRIEF)
+                    ..self.fault(PowerFailure, victim, BRIEF_FAULT_TIME)
                 });
                 return Ok(());
             }
             Work::Congestion => {
-                cluster.add_fault(self.fault(LateConnection, leader, BRIEF));
+                cluster.add_fault(self.fault(LateConnection, leader, BRIEF_FAULT_TIME));
                 (SlowNetwork, leader, 0, 0)
             }
         };
@@ -228,7 +233,7 @@ impl Injector {
     /// Slows disks down, so that the fault finds more in progress. Slow syncs make groups of records, slow
     /// tables let the log run ahead of the store, and a slow receiver keeps the pages of a snapshot in
     /// flight.
-    fn slow_down(&mut self, cluster: &mut Cluster<'_>, worker: usize) {
+    fn slow_down_disks(&mut self, cluster: &mut Cluster<'_>, worker: usize) {
         let is_transfer = matches!(self.outage.work, Work::SnapshotTransfer | Work::Move);
         // Idle peers still report the times from before the slowdown, so a node that writes would hand its partitions over.
         let is_idle = self.outage.work == Work::Idleness;
@@ -245,7 +250,7 @@ impl Injector {
             cluster.hosts[worker].page_takes = 4 * STEP;
         } else if !has_slow_syncs {
             cluster.add_fault(Fault {
-                severity: SLOW_TABLES,
+                severity: SLOW_TABLES_SEVERITY,
                 ..self.fault(FaultKind::SlowDisk, worker, UNTIL_HEALED)
             });
         }
@@ -269,7 +274,7 @@ impl Injector {
     }
 
     fn main_fault(&mut self, victim: usize, round: u32) -> Fault {
-        let mut fault = self.fault(self.outage.kind, victim, NOTICED);
+        let mut fault = self.fault(self.outage.kind, victim, NOTICED_FAULT_TIME);
         // Each round has the next `Fault::variant`. For a disk that stays slow or hung, the third round
         // repeats the second variant, so that it also hits a leader.
         let is_repeated = self.outage.timeouts.is_some() && fault.kind.slows_disk() && round == 2;
@@ -279,22 +284,22 @@ impl Injector {
             // The power has failed already.
             FaultKind::AimedPowerFailure => return self.fault(FaultKind::PowerFailure, victim, STEP),
             // A node that ignores the error gets time to finish its work, and another one to restart.
-            FaultKind::DiskError => fault.ends = 3 * BRIEF,
+            FaultKind::DiskError => fault.ends = 3 * BRIEF_FAULT_TIME,
             // After one reset a peer reconnects at once, while earlier answers are still due. After many
             // resets it backs off.
             FaultKind::ConnectionReset if round != 3 => return self.fault(fault.kind, victim, 3 * STEP),
             FaultKind::ConnectionReset => fault.severity /= 4.0,
             FaultKind::LostQuorum => fault.ends += ClientOptions::default().timeout,
             // Only the log itself can notice damage to its newest records, because the store lacks them.
-            FaultKind::FlippedBit if round == 0 => (fault.severity, fault.ends) = (0.999, BRIEF),
-            FaultKind::ColdBlock => fault.ends = 2 * NOTICED,
+            FaultKind::FlippedBit if round == 0 => (fault.severity, fault.ends) = (0.999, BRIEF_FAULT_TIME),
+            FaultKind::ColdBlock => fault.ends = 2 * NOTICED_FAULT_TIME,
             // The disk must still take the log, because a second fault may make the majority depend on it.
-            FaultKind::FullDisk if self.outage.timeouts.is_some() => fault.severity = MILD,
+            FaultKind::FullDisk if self.outage.timeouts.is_some() => fault.severity = MILD_SEVERITY,
             FaultKind::CutLink if self.outage.load.follows_trace() => fault.other = self.outage.nodes(),
             FaultKind::LeadershipTransfer | FaultKind::InvalidMessage => {
                 fault.other = self.probe.partition.0.into()
             }
-            _ if fault.keeps_down(victim, true, Duration::ZERO) => fault.ends = BRIEF,
+            _ if fault.keeps_down(victim, true, Duration::ZERO) => fault.ends = BRIEF_FAULT_TIME,
             _ => {}
         }
         if round == 2 && self.outage.hits_router() {
@@ -310,11 +315,11 @@ impl Injector {
     pub(super) fn fault(&self, kind: FaultKind, machine: usize, ends: Duration) -> Fault {
         let peers = Vec::from_iter(self.replicas.into_iter().filter(|node| *node != machine));
         let (other, third) = match kind {
-            FaultKind::Move => (self.spare(), self.probe.partition.0.into()),
+            FaultKind::Move => (self.spare_node(), self.probe.partition.0.into()),
             _ => (peers[0], peers[1]),
         };
         let severity = if matches!(kind, FaultKind::Move | FaultKind::SlowNetwork) {
-            MILD
+            MILD_SEVERITY
         } else {
             1.0
         };
@@ -331,7 +336,7 @@ impl Injector {
     }
 
     /// The node without a replica of the probe's partition, if there are four.
-    fn spare(&self) -> usize {
+    fn spare_node(&self) -> usize {
         (0..REPLICAS)
             .find(|node| !self.replicas.contains(node))
             .unwrap_or(REPLICAS)

@@ -28,11 +28,11 @@ use std::time::Duration;
 use tokio::io::{AsyncWriteExt, BufReader};
 
 /// The fixed part of the guaranteed time. One and a half times the longest election timeout is added to it.
-const GUARANTEED: Duration = Duration::from_secs(3);
+const GUARANTEED_TIME_BASE: Duration = Duration::from_secs(3);
 /// A request counts as served only within this time. A client may first wait for a node that does not answer.
-const PROMPT: Duration = Duration::from_millis(1500);
+const REQUEST_LATENCY_MAX: Duration = Duration::from_millis(1500);
 /// For how long all requests must be served in a row.
-const STEADY: Duration = Duration::from_secs(1);
+const STEADY_SERVICE_TIME: Duration = Duration::from_secs(1);
 const PAUSE: Duration = Duration::from_millis(100);
 /// Within this time, probes and metrics must show a fault that clients have met.
 const SHOWN_WITHIN: Duration = Duration::from_secs(5);
@@ -71,8 +71,8 @@ impl Guarantee {
     fn from_now(cluster: &Cluster<'_>, sync: Duration) -> Guarantee {
         let election = cluster.plan.settings.timing().election_max * 3 / 2;
         Guarantee {
-            from: cluster.now + election + GUARANTEED + SYNCS_PER_FAILOVER * sync,
-            prompt: PROMPT + SYNCS_PER_REQUEST * sync,
+            from: cluster.now + election + GUARANTEED_TIME_BASE + SYNCS_PER_FAILOVER * sync,
+            prompt: REQUEST_LATENCY_MAX + SYNCS_PER_REQUEST * sync,
         }
     }
 }
@@ -96,7 +96,7 @@ impl Outage {
     }
 
     /// Whether the nodes write event logs. A node that does so exits where another node would halt a replica.
-    pub(crate) fn records(self, seed: u32) -> bool {
+    pub(crate) fn writes_event_logs(self, seed: u32) -> bool {
         self.timeouts.is_none() || !self.kind.fails_reads() && seed.is_multiple_of(2)
     }
 
@@ -104,7 +104,7 @@ impl Outage {
     pub(super) fn settings(self, seed: u32) -> Option<Settings> {
         let mut settings = Settings {
             timeouts: self.timeouts?,
-            records: self.records(seed),
+            records: self.writes_event_logs(seed),
             ..Settings::shipped()
         };
         // As on a large disk, the scrub of an idle cluster comes too late to help.
@@ -138,7 +138,7 @@ impl Injector {
         };
         self.await_service(cluster, first, guarantee)?;
         // The other kind of request may be the first to meet the fault.
-        if fault.kind.is_of_disk() {
+        if fault.kind.is_lasting_disk_fault() {
             guarantee = Guarantee::from_now(cluster, Duration::ZERO);
         }
         self.await_service(cluster, Requests::Both, guarantee)?;
@@ -167,7 +167,7 @@ impl Injector {
         let sync = if first.kind == SlowDisk {
             first.latency_max()
         } else {
-            first.sync_takes()
+            first.sync_latency()
         };
         // A leader refuses writes if its only follower is short of space.
         let requests = if first.kind == FullDisk {
@@ -204,7 +204,8 @@ impl Injector {
                 });
                 finish(cluster, probes).map(drop)
             };
-            within(cluster, RECOVERY_MAX, is_whole).with_context(|| format!("n{node} does not recover"))?;
+            retry_within(cluster, RECOVERY_MAX, is_whole)
+                .with_context(|| format!("n{node} does not recover"))?;
         }
         Ok(())
     }
@@ -230,7 +231,9 @@ impl Injector {
         guarantee: Guarantee,
     ) -> anyhow::Result<()> {
         let mut served_since = None;
-        while served_since.is_none_or(|since| cluster.now < since + STEADY) || !are_lasting(cluster) {
+        while served_since.is_none_or(|since| cluster.now < since + STEADY_SERVICE_TIME)
+            || !is_last_fault_lasting_or_over(cluster)
+        {
             let began = cluster.now;
             let is_guaranteed = began >= guarantee.from;
             // Give up a request that still waits at the guaranteed time, so that it cannot delay that time.
@@ -338,7 +341,8 @@ impl Injector {
             });
             finish(cluster, asked)
         };
-        within(cluster, SHOWN_WITHIN, is_shown).with_context(|| format!("n{} hides its fault", fault.machine))
+        retry_within(cluster, SHOWN_WITHIN, is_shown)
+            .with_context(|| format!("n{} hides its fault", fault.machine))
     }
 }
 
@@ -347,13 +351,13 @@ fn last_fault(cluster: &Cluster<'_>) -> Fault {
 }
 
 /// Whether the latest fault is a lasting one, or is a transient one that has ended.
-fn are_lasting(cluster: &Cluster<'_>) -> bool {
+fn is_last_fault_lasting_or_over(cluster: &Cluster<'_>) -> bool {
     let fault = last_fault(cluster);
     fault.kind.is_masked() || cluster.now >= fault.ends
 }
 
 /// Repeats `check` until it succeeds, and returns its last error if it does not within `time`.
-fn within(
+fn retry_within(
     cluster: &mut Cluster<'_>,
     time: Duration,
     mut check: impl FnMut(&mut Cluster<'_>) -> anyhow::Result<()>,

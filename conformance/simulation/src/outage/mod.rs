@@ -172,7 +172,7 @@ impl Outage {
     /// would not reconnect.
     fn hits_router(self) -> bool {
         self.timeouts.is_none()
-            && !self.kind.is_of_node()
+            && !self.kind.hits_only_nodes()
             && !self.load.follows_trace()
             && self.load != Load::Cookies
     }

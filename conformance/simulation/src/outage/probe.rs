@@ -1,7 +1,7 @@
 //! The outage's own client. It runs on the second application's machine, and has keys of its own in one partition.
 
 use crate::cluster::Cluster;
-use crate::cluster::process::{describe_reply, standing};
+use crate::cluster::process::{describe_replica_status, describe_reply};
 use crate::workload::key_in;
 use anyhow::{Context, bail, ensure};
 use katakv_client::client::{self, Client, ClientOptions, Session};
@@ -26,7 +26,7 @@ pub(super) const RECOVERY_MAX: Duration = Duration::from_secs(45);
 const COLD_KEYS: u32 = 40;
 /// Each write adds a key, which is deleted for good this many writes later. These keys are on a snapshot's
 /// first pages.
-const BRIEF_KEYS: u32 = 4;
+const SHORT_LIVED_KEYS: u32 = 4;
 
 type Job = Box<dyn FnOnce(Client, client::Cluster) -> BoxFuture<'static, ()> + Send>;
 pub type Pending<T> = oneshot::Receiver<anyhow::Result<T>>;
@@ -90,13 +90,13 @@ impl Probe {
             key,
             value: format!("{:<bytes$}", self.writes).into(),
         };
-        let [new, key] = [BRIEF_KEYS, 0].map(|ahead| self.key("brief", self.writes + ahead));
+        let [new, key] = [SHORT_LIVED_KEYS, 0].map(|ahead| self.key("brief", self.writes + ahead));
         let mut ops = vec![put(self.key("hot", 0), bytes), put(new, 0), Op::Delete { key }];
         if self.writes == 0 {
             ops.extend((0..COLD_KEYS).map(|number| put(self.key("cold", number), 0)));
         }
         let added = Arc::clone(&self.added);
-        let number = self.writes + BRIEF_KEYS;
+        let number = self.writes + SHORT_LIVED_KEYS;
         self.writes += 1;
         let conditions = Vec::new();
         self.begin(move |client, _| async move {
@@ -125,7 +125,7 @@ impl Probe {
             }
         };
         finish(cluster, self.write(0, AckLevel::All))?;
-        self.compare(cluster, replicas)?;
+        self.compare_replicas(cluster, replicas)?;
         Ok(replicas)
     }
 
@@ -150,7 +150,10 @@ impl Probe {
             ensure!(
                 all.len() == REPLICAS && all[0].1.serving && agree,
                 "{partition} is not whole: {}",
-                joined(all.iter().map(|(node, it)| standing(*node, it)), "; ")
+                joined(
+                    all.iter().map(|(node, it)| describe_replica_status(*node, it)),
+                    "; "
+                )
             );
             if partition == self.partition {
                 own = std::array::from_fn(|replica| all[replica].0.0.into());
@@ -160,7 +163,7 @@ impl Probe {
     }
 
     /// Reads all keys from each replica. They must agree, and the validator compares their replies with the model's.
-    fn compare(&self, cluster: &mut Cluster<'_>, replicas: [usize; REPLICAS]) -> anyhow::Result<()> {
+    fn compare_replicas(&self, cluster: &mut Cluster<'_>, replicas: [usize; REPLICAS]) -> anyhow::Result<()> {
         let seen = EntryId::ZERO;
         let scan = Scan {
             prefix: Bytes::default(),

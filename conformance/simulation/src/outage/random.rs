@@ -3,7 +3,7 @@
 use super::{Injector, Load, Outage, Work};
 use crate::cluster::Cluster;
 use crate::plan::{BALANCE_AFTER, Plan, WEB_CLIENTS};
-use crate::run::examine;
+use crate::run::check_run;
 use crate::workload::{Habits, Mix, REDIS_CLIENTS};
 use anyhow::anyhow;
 use katakv_core::Partition;
@@ -33,7 +33,7 @@ pub(crate) fn run(outage: Outage, seed: u32, record: &Path) -> (anyhow::Result<(
     cluster.history.close();
     cluster.plan.ends = cluster.now;
     let ended = cluster.finish();
-    let checked = examine(cluster.plan.clone(), ended, record);
+    let checked = check_run(cluster.plan.clone(), ended, record);
     match checked.map(|run| run.violations.into_iter().next()) {
         Ok(None) => (Ok(()), String::new()),
         Ok(Some(violation)) => (Err(anyhow!(violation)), cluster.timeline()),
@@ -63,7 +63,7 @@ fn inject_all_rounds(cluster: &mut Cluster<'_>, outage: Outage) -> anyhow::Resul
         if outage.work == Work::Idleness {
             start_clients(cluster, outage.load);
         }
-        injector.endure(cluster)?;
+        injector.let_fault_last(cluster)?;
         injector.heal(cluster)?;
     }
     injector.end(cluster)

@@ -13,7 +13,7 @@ pub fn describe(fault: &Fault, names: impl Fn(usize) -> String) -> String {
         FaultKind::PowerFailure => format!("{machine} loses power"),
         FaultKind::Blackout => "all nodes lose power".into(),
         FaultKind::Stop => format!("{machine} is stopped"),
-        FaultKind::LostDisk if fault.is_taken_for_new() => {
+        FaultKind::LostDisk if fault.is_initialized_as_new() => {
             format!("{machine} loses its disk, and is started as a new node")
         }
         FaultKind::LostDisk => format!("{machine} loses its disk, and is rebuilt"),
@@ -60,7 +60,7 @@ pub fn describe(fault: &Fault, names: impl Fn(usize) -> String) -> String {
         FaultKind::LostQuorum => format!("{other} and {third} are killed"),
         FaultKind::UnreadableTable => format!("the reads of the tables of {machine} fail: {}", read_error()),
         FaultKind::ReadErrors => format!("the reads of the tables of all nodes fail: {}", read_error()),
-        FaultKind::CrawlingSyncs => format!("each sync of {machine} takes {:?}", fault.sync_takes()),
+        FaultKind::CrawlingSyncs => format!("each sync of {machine} takes {:?}", fault.sync_latency()),
         FaultKind::OnlySends => format!("nobody can connect to {machine}"),
         FaultKind::OnlyReceives => format!("{machine} can connect to nobody"),
         FaultKind::DeadConnections if fault.variant() == 0 => {
@@ -74,7 +74,7 @@ pub fn describe(fault: &Fault, names: impl Fn(usize) -> String) -> String {
         FaultKind::SlowNetwork => "packets are slow".into(),
         FaultKind::LeadershipTransfer => "an operator lets another node lead".into(),
         FaultKind::Move => {
-            let undone = if fault.is_undone_after().is_some() {
+            let undone = if fault.undo_delay().is_some() {
                 ", and undoes that"
             } else {
                 ""

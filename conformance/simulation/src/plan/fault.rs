@@ -108,17 +108,17 @@ pub struct Fault {
 
 /// For how long a restarted node may need all others to find out what it has forgotten: three of the longest election
 /// timeouts, and some time to connect.
-const ROLLBACK_CHECK: Duration = Duration::from_secs(5);
+const ROLLBACK_CHECK_TIME: Duration = Duration::from_secs(5);
 /// Stands for any node other than the one whose disk goes back.
-const ANYBODY: NodeId = NodeId(u8::MAX);
+const ANY_OTHER_NODE: NodeId = NodeId(u8::MAX);
 /// How long one peer delays its answer to the rollback check.
-const LATE_ANSWER: Duration = Duration::from_millis(400);
+const LATE_ANSWER_DELAY: Duration = Duration::from_millis(400);
 /// A disk stops this long before the power fails, so that it has unfinished writes.
-const POWER_FAILS: Duration = Duration::from_millis(40);
+const DISK_STOP_LEAD_TIME: Duration = Duration::from_millis(40);
 /// How long a node runs at the end of an aimed fault. It has been away for at least as long before that.
-pub(super) const AIMING: Duration = Duration::from_millis(1500);
+pub(super) const AIMED_RUN_TIME: Duration = Duration::from_millis(1500);
 /// The mechanisms after which the power may fail, within `AIMED_CALLS` disk calls.
-const AIMS: [Mechanism; 5] = [
+const AIMED_MECHANISMS: [Mechanism; 5] = [
     Mechanism::Purge,
     Mechanism::LogRepair,
     Mechanism::SnapshotStaged,
@@ -155,7 +155,7 @@ impl FaultKind {
     }
 
     /// Whether this kind of fault happens only to nodes.
-    pub(crate) fn is_of_node(self) -> bool {
+    pub(crate) fn hits_only_nodes(self) -> bool {
         !matches!(
             self,
             FaultKind::Kill
@@ -178,7 +178,7 @@ impl FaultKind {
     }
 
     /// Whether this is a disk fault that can be a lasting one.
-    pub(crate) fn is_of_disk(self) -> bool {
+    pub(crate) fn is_lasting_disk_fault(self) -> bool {
         self.fails_reads()
             || self.slows_disk()
             || matches!(self, FaultKind::FailingDisk | FaultKind::FullDisk)
@@ -222,7 +222,7 @@ impl FaultKind {
     }
 
     /// Whether a node may lose what it had synced, and cannot see that by itself.
-    pub fn goes_back(self) -> bool {
+    pub fn may_roll_back_disk(self) -> bool {
         matches!(self, FaultKind::OldDisk | FaultKind::FlippedTail)
     }
 }
@@ -244,10 +244,10 @@ impl Fault {
 
     /// The time span in which the node's peers must keep running, because they alone know what the node has
     /// forgotten.
-    pub(super) fn needs_peers(&self) -> Option<(Duration, Duration)> {
+    pub(super) fn peers_needed_span(&self) -> Option<(Duration, Duration)> {
         self.kind
-            .goes_back()
-            .then(|| (self.begins, self.ends + ROLLBACK_CHECK))
+            .may_roll_back_disk()
+            .then(|| (self.begins, self.ends + ROLLBACK_CHECK_TIME))
     }
 
     /// The classes of this fault in the fault model, each with its node and its time span. A lost disk counts
@@ -262,10 +262,10 @@ impl Fault {
         );
         let mut all = vec![match is_alone {
             true => (own, FaultClass::Restart, during),
-            false => (ANYBODY, FaultClass::Silence, during),
+            false => (ANY_OTHER_NODE, FaultClass::Silence, during),
         }];
         all.extend(
-            self.needs_peers()
+            self.peers_needed_span()
                 .map(|(from, until)| (own, FaultClass::OldDisk, from..until)),
         );
         all.extend((self.kind.loses_data()).then_some((own, FaultClass::LostDisk, self.ends..Duration::MAX)));
@@ -276,7 +276,7 @@ impl Fault {
     ///
     /// A run whose faults are drawn ahead lets only one node lose data, because nobody knows beforehand when
     /// a rebuild ends. The bootstrap and operations runs lose several disks.
-    pub(super) fn goes_with(&self, other: &Fault) -> bool {
+    pub(super) fn is_compatible_with(&self, other: &Fault) -> bool {
         let others = other.classes();
         self.classes().into_iter().all(|(node, one, during)| {
             let mut meanwhile = others
@@ -289,8 +289,8 @@ impl Fault {
     /// Whether the fault keeps the process of `machine` from running.
     pub fn keeps_down(&self, machine: usize, is_node: bool, now: Duration) -> bool {
         match self.kind {
-            FaultKind::AimedPowerFailure => self.machine == machine && now + AIMING < self.ends,
-            FaultKind::ColdBlock => self.other == machine && now + AIMING < self.ends,
+            FaultKind::AimedPowerFailure => self.machine == machine && now + AIMED_RUN_TIME < self.ends,
+            FaultKind::ColdBlock => self.other == machine && now + AIMED_RUN_TIME < self.ends,
             FaultKind::Blackout => is_node,
             FaultKind::LostQuorum => [self.other, self.third].contains(&machine),
             FaultKind::Kill
@@ -305,19 +305,22 @@ impl Fault {
     }
 
     /// Whether the operator runs `init` on a lost disk, and not `rebuild`.
-    pub fn is_taken_for_new(&self) -> bool {
+    pub fn is_initialized_as_new(&self) -> bool {
         self.draw(100) % 2 == 1
     }
 
     /// After how long the operator undoes a move, if at all.
-    pub fn is_undone_after(&self) -> Option<Duration> {
+    pub fn undo_delay(&self) -> Option<Duration> {
         (self.severity < 0.25).then(|| Duration::from_secs(1).mul_f64(self.severity))
     }
 
     /// The mechanism after which an aimed power failure comes, and the number of disk calls in between.
     pub fn aim(&self) -> (Mechanism, u32) {
-        let drawn = self.draw(AIMS.len() * AIMED_CALLS);
-        (AIMS[drawn % AIMS.len()], (drawn / AIMS.len()) as u32)
+        let drawn = self.draw(AIMED_MECHANISMS.len() * AIMED_CALLS);
+        (
+            AIMED_MECHANISMS[drawn % AIMED_MECHANISMS.len()],
+            (drawn / AIMED_MECHANISMS.len()) as u32,
+        )
     }
 
     /// The kinds of disk work that the fault slows down or hangs.
@@ -340,7 +343,7 @@ impl Fault {
     }
 
     /// How long a crawling sync takes. The longer time counts as hanging, and the shorter one as slow.
-    pub fn sync_takes(&self) -> Duration {
+    pub fn sync_latency(&self) -> Duration {
         match self.kind {
             FaultKind::CrawlingSyncs if self.variant() == 1 => Duration::from_millis(300),
             FaultKind::CrawlingSyncs => Duration::from_millis(1500),
@@ -349,7 +352,7 @@ impl Fault {
     }
 
     /// Whether the fault may change the disk or the clock of `machine`.
-    pub fn is_on(&self, machine: usize) -> bool {
+    pub fn affects_machine(&self, machine: usize) -> bool {
         self.machine == machine || self.kind == FaultKind::ReadErrors
     }
 
@@ -372,7 +375,7 @@ impl Fault {
             FaultKind::Pause => self.machine == machine && self.is_active(now),
             // Pause the only peer that knows what the node has forgotten.
             FaultKind::OldDisk => {
-                self.other == machine && (self.ends..self.ends + LATE_ANSWER).contains(&now)
+                self.other == machine && (self.ends..self.ends + LATE_ANSWER_DELAY).contains(&now)
             }
             _ => false,
         }
@@ -396,7 +399,7 @@ impl Fault {
             FaultKind::FailingDisk if self.machine == machine => self.ends,
             _ => return false,
         };
-        now < fails && fails <= now + POWER_FAILS
+        now < fails && fails <= now + DISK_STOP_LEAD_TIME
     }
 
     /// How far the fault has set its machine's clock ahead at `now`.

@@ -9,9 +9,9 @@ use rand::seq::{IndexedRandom, SliceRandom};
 use std::time::Duration;
 
 /// How long the faults stay.
-pub(super) const PHASE: Duration = Duration::from_secs(10);
+pub(super) const PHASE_DURATION: Duration = Duration::from_secs(10);
 /// The faults begin within this time after the start of the phase.
-const ONSET: Duration = Duration::from_secs(3);
+const ONSET_WINDOW: Duration = Duration::from_secs(3);
 
 /// The kinds of faults that can last.
 pub(super) const KINDS: [FaultKind; 11] = [
@@ -43,8 +43,8 @@ pub(super) fn draw(rng: &mut StdRng, nodes: usize, begins: Duration) -> Vec<Faul
         Fault {
             number: 0,
             kind,
-            begins: begins + ONSET.mul_f64(rng.random()),
-            ends: begins + PHASE,
+            begins: begins + ONSET_WINDOW.mul_f64(rng.random()),
+            ends: begins + PHASE_DURATION,
             machine,
             other,
             third: machines[2],

@@ -36,11 +36,11 @@ impl Seed {
 #[derive(Debug, thiserror::Error)]
 #[error(
     "expected a kind of fault, the number of a fault, such as 3, or a client, such as c4. Kinds: {}",
-    kinds()
+    fault_kind_names()
 )]
 pub struct NoSuchPart;
 
-fn kinds() -> String {
+fn fault_kind_names() -> String {
     let kinds: Vec<String> = FaultKind::value_variants()
         .iter()
         .map(|kind| kind.name())

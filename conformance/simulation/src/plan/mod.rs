@@ -1,6 +1,6 @@
 //! The plan of a run: how many nodes there are, and which faults come when. The seed decides all of it.
 //!
-//! No cluster is damaged beyond what the specification promises to survive: see `Fault::goes_with`.
+//! No cluster is damaged beyond what the specification promises to survive: see `Fault::is_compatible_with`.
 
 mod describe;
 mod failovers;
@@ -27,18 +27,18 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 /// When the first fault may come. The cluster has elected its leaders by then.
-const CALM: Duration = Duration::from_secs(1);
+const FIRST_FAULT_AFTER: Duration = Duration::from_secs(1);
 /// How long a phase lasts. Each number of a seed draws the faults of one phase.
-const PHASE: Duration = Duration::from_secs(8);
+const PHASE_DURATION: Duration = Duration::from_secs(8);
 /// The most faults that are drawn for one phase.
 const FAULTS_MAX: usize = 10;
 /// The shortest and the longest duration of a fault.
-const FAULT_MIN: Duration = Duration::from_millis(30);
-const FAULT_MAX: Duration = Duration::from_secs(4);
+const FAULT_DURATION_MIN: Duration = Duration::from_millis(30);
+const FAULT_DURATION_MAX: Duration = Duration::from_secs(4);
 /// For how long a restarted node is busy with repairs and snapshots.
-const RECOVERING: Duration = Duration::from_millis(500);
+const NODE_RECOVERY_TIME: Duration = Duration::from_millis(500);
 /// How long after the last fault the cluster has fully recovered, so that the lasting faults may begin.
-const RECOVERED: Duration = Duration::from_secs(6);
+const CLUSTER_RECOVERY_TIME: Duration = Duration::from_secs(6);
 /// After how long a leader transfers a partition that another node should lead.
 pub const BALANCE_AFTER: Duration = Duration::from_secs(2);
 /// How many clients a run has. The last four are Redis clients.
@@ -88,7 +88,7 @@ impl Plan {
         };
         let balance_after = rng.random::<bool>().then_some(BALANCE_AFTER);
         let mut faults: Vec<Fault> = Vec::new();
-        let mut begins = CALM;
+        let mut begins = FIRST_FAULT_AFTER;
         let mut moves = moves::Moves::new(nodes);
         let (ending, staying) = seed
             .numbers()
@@ -98,31 +98,31 @@ impl Plan {
             let mut drawn = draw(&mut rng, nodes, begins);
             // Consider the faults that need running peers first. Otherwise they would nearly always conflict
             // with an earlier one.
-            drawn.sort_by_key(|fault| fault.needs_peers().is_none());
-            drawn.extend(moves.draw(*number, begins..begins + PHASE));
+            drawn.sort_by_key(|fault| fault.peers_needed_span().is_none());
+            drawn.extend(moves.draw(*number, begins..begins + PHASE_DURATION));
             for fault in drawn {
-                if faults.iter().all(|earlier| earlier.goes_with(&fault)) {
+                if faults.iter().all(|earlier| earlier.is_compatible_with(&fault)) {
                     let number = faults.len();
                     faults.push(Fault { number, ..fault });
                 }
             }
-            begins += PHASE;
+            begins += PHASE_DURATION;
         }
         let lasting_from = staying.first().map(|number| {
             let from = begins
                 + if ending.is_empty() {
                     Duration::ZERO
                 } else {
-                    RECOVERED
+                    CLUSTER_RECOVERY_TIME
                 };
             let mut drawn = lasting::draw(&mut StdRng::seed_from_u64(!number), nodes, from);
-            drawn.extend(moves.draw(!number, from..from + lasting::PHASE));
+            drawn.extend(moves.draw(!number, from..from + lasting::PHASE_DURATION));
             faults.extend(
                 (faults.len()..)
                     .zip(drawn)
                     .map(|(number, fault)| Fault { number, ..fault }),
             );
-            begins = from + lasting::PHASE;
+            begins = from + lasting::PHASE_DURATION;
             from
         });
         let mut clients = 1..=CLIENTS;
@@ -202,7 +202,7 @@ fn draw(rng: &mut StdRng, nodes: usize, begins: Duration) -> Vec<Fault> {
     let mut faults = Vec::new();
     while faults.len() < FAULTS_MAX && rng.random_ratio(9, 10) {
         let kind = *kinds.choose(rng).expect("there is a kind");
-        let machines = match kind.is_of_node() {
+        let machines = match kind.hits_only_nodes() {
             true => nodes,
             // The fault may also hit the router or the applications.
             false => nodes + 3,
@@ -210,22 +210,22 @@ fn draw(rng: &mut StdRng, nodes: usize, begins: Duration) -> Vec<Fault> {
         // Choose three different machines.
         let mut others: Vec<usize> = (0..machines).collect();
         others.shuffle(rng);
-        let from = begins + PHASE.mul_f64(rng.random::<f64>());
-        let ratio = FAULT_MAX.as_secs_f64() / FAULT_MIN.as_secs_f64();
-        let lasts = FAULT_MIN.mul_f64(ratio.powf(rng.random()));
+        let from = begins + PHASE_DURATION.mul_f64(rng.random::<f64>());
+        let ratio = FAULT_DURATION_MAX.as_secs_f64() / FAULT_DURATION_MIN.as_secs_f64();
+        let lasts = FAULT_DURATION_MIN.mul_f64(ratio.powf(rng.random()));
         let severity = rng.random();
         // Damage that any read may meet costs its node the leadership long before a snapshot is read.
         let is_cold = kind == FaultKind::DamagedTable && severity < 0.5;
         let kind = if is_cold { FaultKind::ColdBlock } else { kind };
         let aiming = match kind {
-            FaultKind::AimedPowerFailure | FaultKind::ColdBlock => 2 * fault::AIMING,
+            FaultKind::AimedPowerFailure | FaultKind::ColdBlock => 2 * fault::AIMED_RUN_TIME,
             _ => Duration::ZERO,
         };
         let fault = Fault {
             number: 0,
             kind,
             begins: from,
-            ends: (from + aiming + lasts).min(begins + PHASE),
+            ends: (from + aiming + lasts).min(begins + PHASE_DURATION),
             machine: others[0],
             other: others[1],
             third: others[2],
@@ -233,7 +233,7 @@ fn draw(rng: &mut StdRng, nodes: usize, begins: Duration) -> Vec<Fault> {
         };
         // Sometimes a stop becomes a rolling restart.
         if kind == FaultKind::Stop && rng.random_ratio(1, 3) {
-            let share = (begins + PHASE - from) / nodes as u32;
+            let share = (begins + PHASE_DURATION - from) / nodes as u32;
             faults.extend((0..nodes).map(|machine| {
                 let from = from + share * machine as u32;
                 Fault {
@@ -247,16 +247,16 @@ fn draw(rng: &mut StdRng, nodes: usize, begins: Duration) -> Vec<Fault> {
         }
         faults.push(fault.clone());
         // Sometimes the node fails again while it recovers, usually soon after its restart.
-        if (matches!(kind, FaultKind::Kill | FaultKind::PowerFailure) || kind.goes_back())
+        if (matches!(kind, FaultKind::Kill | FaultKind::PowerFailure) || kind.may_roll_back_disk())
             && rng.random_ratio(1, 2)
         {
-            let from = fault.ends + RECOVERING.mul_f64(rng.random::<f64>().powi(3));
-            let from = from.min(begins + PHASE - FAULT_MIN);
+            let from = fault.ends + NODE_RECOVERY_TIME.mul_f64(rng.random::<f64>().powi(3));
+            let from = from.min(begins + PHASE_DURATION - FAULT_DURATION_MIN);
             let kinds = [FaultKind::Kill, FaultKind::PowerFailure];
             faults.push(Fault {
                 kind: *kinds.choose(rng).expect("there are two"),
                 begins: from,
-                ends: from + FAULT_MIN,
+                ends: from + FAULT_DURATION_MIN,
                 ..fault
             });
         }
@@ -292,7 +292,7 @@ mod tests {
             assert!(
                 ending
                     .iter()
-                    .all(|fault| fault.ends + RECOVERED <= lasting[0].begins)
+                    .all(|fault| fault.ends + CLUSTER_RECOVERY_TIME <= lasting[0].begins)
             );
             let lasting = Vec::from_iter(lasting.iter().filter(|fault| fault.kind != FaultKind::Move));
             let is_of = |node, fault: &Fault| {

@@ -54,7 +54,7 @@ impl Moves {
                 third: partition,
                 severity: rng.random(),
             };
-            if fault.is_undone_after().is_none() {
+            if fault.undo_delay().is_none() {
                 replicas[place] = to;
             }
             fault

@@ -28,11 +28,11 @@ use tokio::sync::oneshot;
 use tokio::time::sleep;
 
 /// After this time every partition has a leader.
-const ELECTIONS: Duration = Duration::from_secs(1);
+const ELECTED_WITHIN: Duration = Duration::from_secs(1);
 /// The longest time for which the port pauses to give other servers a turn.
 const PAUSE_MAX: Duration = Duration::from_millis(200);
 /// The only entry of each partition outside the model.
-const FIRST: EntryId = EntryId {
+const FIRST_ENTRY: EntryId = EntryId {
     epoch: Epoch(1),
     index: Index(1),
 };
@@ -50,7 +50,7 @@ pub fn replay_on_redis_port(selection: Selection) -> anyhow::Result<()> {
         record.path(),
         || {
             let mut port = Port::start(record.path())?;
-            traces.iter().try_for_each(|trace| port.follow(trace))
+            traces.iter().try_for_each(|trace| port.follow_trace(trace))
         },
     )
 }
@@ -72,15 +72,15 @@ impl<'a> Port<'a> {
         let gate = Gate::install(&cluster);
         // This question makes the router connect to every node.
         let router = address(&cluster.hosts[Machines::of(&cluster).router].machine);
-        cluster.operate(Box::pin(async move {
-            sleep(ELECTIONS / 2).await;
+        cluster.run_as_operator(Box::pin(async move {
+            sleep(ELECTED_WITHIN / 2).await;
             let _ = Client::with_router(router.into(), ClientOptions::default())
                 .status()
                 .await;
             pending().await
         }));
-        cluster.run_until(ELECTIONS, || false)?;
-        gate.name_no_bootstrap(&cluster);
+        cluster.run_until(ELECTED_WITHIN, || false)?;
+        gate.send_empty_bootstrap_frame(&cluster);
         Ok(Port {
             gate,
             held: Vec::new(),
@@ -94,7 +94,7 @@ impl<'a> Port<'a> {
     fn connect(&mut self) -> anyhow::Result<SharedConnection> {
         let address = redis_address(&self.cluster.hosts[Machines::of(&self.cluster).router].machine);
         let (opened, mut connection) = oneshot::channel();
-        self.cluster.operate(Box::pin(async move {
+        self.cluster.run_as_operator(Box::pin(async move {
             let _ = opened.send(SharedConnection::open(address));
             pending().await
         }));
@@ -109,10 +109,10 @@ impl<'a> Port<'a> {
         Ok(connection)
     }
 
-    fn follow(&mut self, trace: &[Msg]) -> anyhow::Result<()> {
+    fn follow_trace(&mut self, trace: &[Msg]) -> anyhow::Result<()> {
         let connection = self.connect()?;
         for (step, msg) in trace.iter().enumerate() {
-            if let Err(error) = self.take(&connection, msg) {
+            if let Err(error) = self.take_step(&connection, msg) {
                 let steps = String::from_iter(trace[..=step].iter().map(|msg| format!("\n  {msg:?}")));
                 bail!("{error:#}\nThe model's messages:{steps}");
             }
@@ -120,7 +120,7 @@ impl<'a> Port<'a> {
         Ok(())
     }
 
-    fn take(&mut self, connection: &SharedConnection, msg: &Msg) -> anyhow::Result<()> {
+    fn take_step(&mut self, connection: &SharedConnection, msg: &Msg) -> anyhow::Result<()> {
         match msg {
             Msg::Pipeline(pipeline, token) => {
                 self.running = Some((
@@ -149,7 +149,7 @@ impl<'a> Port<'a> {
                     self.gate.reply(&self.cluster, call, Refusal::Busy.into());
                 }
                 let real = replies.try_recv().context("the port does not answer")?;
-                let model = lines(&calls, answers, *own);
+                let model = expected_replies(&calls, answers, *own);
                 let is_same = |(real, model): (&String, &String)| {
                     real == model || model.starts_with("-LOST") && real.starts_with(model)
                 };
@@ -208,7 +208,7 @@ impl<'a> Port<'a> {
 }
 
 /// A partition outside the model.
-fn elsewhere() -> Partition {
+fn unmodelled_partition() -> Partition {
     let mut others = Partition::all().filter(|it| *it != super::partition());
     others.next().expect("there are several partitions")
 }
@@ -222,7 +222,7 @@ fn reads_any_key(request: &RequestBody) -> bool {
 /// partition. Each other partition has one entry, which is on all disks.
 fn reply_outside_model(attempt: &Attempt) -> Option<Reply> {
     let on_all_disks = Reply::Written {
-        at: FIRST,
+        at: FIRST_ENTRY,
         copies: 3,
         outcome: Outcome::Done,
     };
@@ -233,9 +233,9 @@ fn reply_outside_model(attempt: &Attempt) -> Option<Reply> {
             value: None,
             version: None,
             expires_ms: None,
-            at: FIRST,
+            at: FIRST_ENTRY,
         },
-        RequestBody::AwaitLevel { at: FIRST, .. } | RequestBody::Idempotent { .. } => on_all_disks,
+        RequestBody::AwaitLevel { at: FIRST_ENTRY, .. } | RequestBody::Idempotent { .. } => on_all_disks,
         RequestBody::AwaitLevel { at, .. } => Reply::NotYet { at, copies: 0 },
         _ => return None,
     })
@@ -255,7 +255,7 @@ fn commands(pipeline: &Pipeline, token: Seen) -> String {
         let key = call.key();
         let value = call.value().unwrap_or_default();
         let with = match call.who {
-            Who::Ann => format!("KATAKV WITH {} ", text(token)),
+            Who::Ann => format!("KATAKV WITH {} ", token_text(token)),
             Who::Bob => String::new(),
         };
         commands += &match call.command {
@@ -265,7 +265,7 @@ fn commands(pipeline: &Pipeline, token: Seen) -> String {
             Command::SetElsewhere => format!(
                 "KATAKV WITH {} SET {} 0; ",
                 Session::default(),
-                any_key_in(elsewhere())
+                any_key_in(unmodelled_partition())
             ),
             Command::GetSet => format!("{with}GETSET {key} {value}; "),
             Command::Watch => format!("{with}WATCH {key}; "),
@@ -279,7 +279,7 @@ fn commands(pipeline: &Pipeline, token: Seen) -> String {
 
 /// Returns the expected replies to [`commands`]. For `LOST` this is only a prefix, because the real error
 /// continues after its range.
-fn lines(calls: &[Call], answers: &[(Answer, Option<Seen>)], own: Seen) -> Vec<String> {
+fn expected_replies(calls: &[Call], answers: &[(Answer, Option<Seen>)], own: Seen) -> Vec<String> {
     let mut lines = vec!["+OK".to_owned(); 2];
     for (call, (answer, token)) in calls.iter().zip(answers) {
         match call.command {
@@ -295,20 +295,23 @@ fn lines(calls: &[Call], answers: &[(Answer, Option<Seen>)], own: Seen) -> Vec<S
             (Answer::Followers(count), _) => format!(":{count}"),
             (Answer::Lost(range), _) => format!("-LOST a failover has truncated the entries {range} "),
         });
-        lines.extend(token.map(text));
+        lines.extend(token.map(token_text));
         if call.command == Command::SetElsewhere {
-            lines.push(text_in(elsewhere(), Token::new(FIRST, None)));
+            lines.push(partition_token_text(
+                unmodelled_partition(),
+                Token::new(FIRST_ENTRY, None),
+            ));
         }
     }
-    lines.push(text(own));
+    lines.push(token_text(own));
     lines
 }
 
-fn text(seen: Seen) -> String {
-    text_in(super::partition(), seen.token())
+fn token_text(seen: Seen) -> String {
+    partition_token_text(super::partition(), seen.token())
 }
 
-fn text_in(partition: Partition, token: Token) -> String {
+fn partition_token_text(partition: Partition, token: Token) -> String {
     let mut session = Session::default();
     *session.token_mut(partition) = token;
     if session != Session::default() {

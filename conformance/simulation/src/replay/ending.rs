@@ -2,9 +2,9 @@
 //!
 //! Waiting requests must finish, new ones must succeed, and every replica must serve every acknowledged write.
 
-use super::oracle::Committed;
-use super::requests::{own_connections, to_replica};
-use super::sessions::{Answer, Operation, describe, short};
+use super::oracle::CommittedStates;
+use super::requests::{non_deferrable_request, own_connections};
+use super::sessions::{Answer, Operation, describe, unpadded_value};
 use super::steps::compare;
 use super::workload::Workload;
 use super::{Outage, Servers, partition};
@@ -33,7 +33,7 @@ impl Servers<'_> {
         workload.begin_writes(&self.sessions, AckLevel::All);
         self.await_success()?;
         self.compare_levels()?;
-        self.cluster.operate(own_connections(&self.cluster));
+        self.cluster.run_as_operator(own_connections(&self.cluster));
         self.settle(&[self.machines.operator])?;
         for of in BTreeSet::from_iter(workload.tags.iter().map(|tag| Partition::of_key(tag.as_bytes()))) {
             let committed = self.compare_replicas(of)?;
@@ -95,7 +95,7 @@ impl Servers<'_> {
         match self.sessions.first_busy() {
             Some(busy) => bail!(
                 "an operation has not ended after {PHASE_MAX:?}\n{}",
-                self.sessions.history_of(busy)
+                self.sessions.describe_history(busy)
             ),
             None => Ok(()),
         }
@@ -141,7 +141,7 @@ impl Servers<'_> {
             {
                 bail!(
                     "{finished}, but a node was asked for level {lower}\n{}",
-                    self.sessions.history_of(finished.session)
+                    self.sessions.describe_history(finished.session)
                 );
             }
         }
@@ -156,7 +156,7 @@ impl Servers<'_> {
             applied.clear();
             for node in self.cluster.nodes.placement.nodes() {
                 let held = self
-                    .replicas_of(node)?
+                    .replica_statuses(node)?
                     .into_iter()
                     .find(|it| it.partition == partition);
                 applied.extend(held.map(|replica| (node, replica.applied)));
@@ -173,9 +173,9 @@ impl Servers<'_> {
     }
 
     /// Reads every key from each replica, once they agree. Returns their log.
-    fn compare_replicas(&mut self, partition: Partition) -> anyhow::Result<Committed> {
+    fn compare_replicas(&mut self, partition: Partition) -> anyhow::Result<CommittedStates> {
         let (holders, seen) = self.await_agreement(partition)?;
-        let committed = Committed::new(&self.gate.traffic().entries, partition, seen)?;
+        let committed = CommittedStates::new(&self.gate.traffic().entries, partition, seen)?;
         let keys = BTreeSet::from_iter(
             committed
                 .stores
@@ -185,12 +185,15 @@ impl Servers<'_> {
         for node in holders {
             for key in keys.iter().copied().cloned() {
                 let what = format!("{node} serves another value of {key} as of {seen}");
-                let model = short(committed.value(seen.index.0 as usize, &key).as_ref());
-                let real = match self.ask(node, to_replica(partition, RequestBody::Read { key, seen }))? {
+                let model = unpadded_value(committed.value(seen.index.0 as usize, &key).as_ref());
+                let real = match self.ask(
+                    node,
+                    non_deferrable_request(partition, RequestBody::Read { key, seen }),
+                )? {
                     ClientReply::Partition(Response {
                         reply: Reply::Value { value, .. },
                         ..
-                    }) => short(value.as_ref()),
+                    }) => unpadded_value(value.as_ref()),
                     other => describe_reply(&other),
                 };
                 compare(&what, [model], [real])?;

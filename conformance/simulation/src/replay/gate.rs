@@ -6,7 +6,7 @@
 use super::snapshots::Transfer;
 use super::{Machines, partition};
 use crate::cluster::Cluster;
-use crate::cluster::packets::machine;
+use crate::cluster::packets::machine_number;
 use crate::cluster::process::{CLUSTER, PORT};
 use anyhow::Context as _;
 use katakv_codec::decode;
@@ -32,10 +32,10 @@ use std::task::{Context, Poll, Waker};
 use tokio::io::AsyncWrite;
 
 /// A message with its sender and its receiver.
-pub(super) type Sent = (NodeId, NodeId, Message);
+pub(super) type SentMessage = (NodeId, NodeId, Message);
 
 /// Every entry that a leader has sent, with the id of the entry before it.
-pub(super) type Entries = BTreeMap<(Partition, EntryId), (EntryId, Entry)>;
+pub(super) type SentEntries = BTreeMap<(Partition, EntryId), (EntryId, Entry)>;
 
 /// A connection to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -77,7 +77,7 @@ pub(super) struct Gate(Arc<Mutex<Traffic>>);
 pub(super) struct Traffic {
     /// While this is set, the messages of the trace's partition go to `messages`, and those of other partitions are lost.
     pub holds_messages: bool,
-    pub messages: Vec<Sent>,
+    pub messages: Vec<SentMessage>,
     /// The snapshots among those messages, by the ids of their transfers.
     pub transfers: BTreeMap<u64, Transfer>,
     machines: Machines,
@@ -85,7 +85,7 @@ pub(super) struct Traffic {
     pub attempts: Vec<Attempt>,
     /// The calls whose replies are held, with the replies that have come.
     pub replies: BTreeMap<Call, Option<ClientReply>>,
-    pub entries: Entries,
+    pub entries: SentEntries,
     /// Each value that a client or router has asked a node to put, with the level of that request.
     pub puts: BTreeSet<(Bytes, AckLevel)>,
     writers: BTreeMap<(Link, Direction), Weak<Mutex<WriteHalf>>>,
@@ -110,13 +110,13 @@ impl Gate {
     }
 
     fn intercept(&self, writer: WriteHalf, local: SocketAddr, remote: SocketAddr) -> WriteHalf {
-        let is_node = |address: SocketAddr| machine(address.ip()) < self.traffic().machines.router;
+        let is_node = |address: SocketAddr| machine_number(address.ip()) < self.traffic().machines.router;
         let (dialer, server, direction) = match (local.port(), remote.port()) {
             (_, PORT) if is_node(remote) => (local, remote, Direction::ToNode),
             (PORT, _) if is_node(local) && !is_node(remote) => (remote, local, Direction::FromNode),
             _ => return writer,
         };
-        let node = NodeId(machine(server.ip()) as u8);
+        let node = NodeId(machine_number(server.ip()) as u8);
         let link = Link { dialer, node };
         let writer = Arc::new(Mutex::new(writer));
         self.traffic()
@@ -215,7 +215,7 @@ impl Gate {
 
     /// Sends the frame that precedes a node's first reply on each connection. A client that does not get it
     /// assumes that the node runs 0.9.0.
-    pub fn name_no_bootstrap(&self, cluster: &Cluster<'_>) {
+    pub fn send_empty_bootstrap_frame(&self, cluster: &Cluster<'_>) {
         let ends = Vec::from_iter(self.traffic().writers.keys().copied());
         let id = progress::SIGN;
         let reply = ClientReply::Bootstrap(None);
@@ -232,7 +232,7 @@ impl Gate {
             traffic.passes_requests = true;
             traffic
                 .replies
-                .retain(|call, _| machine(call.link.dialer.ip()) == Machines::of(cluster).operator);
+                .retain(|call, _| machine_number(call.link.dialer.ip()) == Machines::of(cluster).operator);
             std::mem::take(&mut traffic.attempts)
         };
         for attempt in attempts {
@@ -263,7 +263,7 @@ impl Gate {
         value: &impl Serialize,
     ) {
         let sender = match direction {
-            Direction::ToNode => machine(link.dialer.ip()),
+            Direction::ToNode => machine_number(link.dialer.ip()),
             Direction::FromNode => link.node.0.into(),
         };
         let mut bytes = Vec::new();
@@ -315,7 +315,7 @@ impl Filter {
     fn hold(&mut self, value: &[u8]) -> Option<()> {
         let mut traffic = self.gate.traffic();
         let link = self.link;
-        let dialer = machine(link.dialer.ip());
+        let dialer = machine_number(link.dialer.ip());
         match (self.direction, &self.hello) {
             (Direction::FromNode, _) => {
                 let ServerFrame { id, reply } = decode(value).ok()?;
@@ -347,7 +347,7 @@ impl Filter {
             (Direction::ToNode, Some(Hello::Peer { from, .. })) => {
                 let frame = match decode(value).ok()? {
                     NodeFrame::Message(frame) => frame,
-                    NodeFrame::Snapshot(frame) => return traffic.hold_part(*from, link.node, frame),
+                    NodeFrame::Snapshot(frame) => return traffic.hold_snapshot_part(*from, link.node, frame),
                 };
                 traffic.note_entries(&frame);
                 if !traffic.holds_messages {
@@ -365,7 +365,7 @@ impl Filter {
 impl Traffic {
     /// Holds back one part of a snapshot, or returns `None` if the part passes. A snapshot counts as one
     /// message, which is sent with its first part.
-    fn hold_part(&mut self, from: NodeId, to: NodeId, frame: SnapshotFrame) -> Option<()> {
+    fn hold_snapshot_part(&mut self, from: NodeId, to: NodeId, frame: SnapshotFrame) -> Option<()> {
         if !self.holds_messages || matches!(frame.part, SnapshotPart::Stored { .. } | SnapshotPart::Rejected)
         {
             return None;

@@ -1,6 +1,6 @@
 //! Compares the servers' messages with the model's, and delivers them.
 
-use super::gate::Sent;
+use super::gate::SentMessage;
 use super::steps::compare;
 use super::{Servers, SkipReason, partition};
 use anyhow::Context;
@@ -17,7 +17,7 @@ impl Servers<'_> {
             .sent
             .get(&(from, to, message.clone()))
             .context(SkipReason::OneTransfer)?;
-        if let Some(id) = transfer_of(real) {
+        if let Some(id) = snapshot_transfer_id(real) {
             return self.deliver_snapshot(from, to, id);
         }
         let frame = NodeFrame::Message(PeerFrame::new(partition(), real.clone()));
@@ -46,7 +46,7 @@ impl Servers<'_> {
             }
             model.insert(words);
         }
-        let is_permitted = |real: &Sent| match real {
+        let is_permitted = |real: &SentMessage| match real {
             // A replica that has left asks every member that the layout names whether it was removed.
             (.., Message::PreVote { .. }) => has_left && !model.contains(&describe(real)),
             // When `node` restarts, its peers repeat their open questions on the new connections.
@@ -56,7 +56,7 @@ impl Servers<'_> {
         let real = BTreeSet::from_iter(sent.iter().filter(|real| !is_permitted(real)).map(describe));
         compare(&format!("{node} sends other messages"), model, real)?;
         for (from, to, message) in sent {
-            if let Some(id) = transfer_of(&message) {
+            if let Some(id) = snapshot_transfer_id(&message) {
                 self.break_transfer(from, to, id)?;
             }
         }
@@ -66,13 +66,15 @@ impl Servers<'_> {
     /// Whether a server may omit the model's message. It may drop an acknowledgement that it has sent before,
     /// because that would tell the leader nothing new. It also continues a snapshot transfer instead of
     /// beginning another, whereas in the model a snapshot is a single message.
-    fn may_omit(&self, expected: &Sent) -> bool {
-        let ends = |(from, to, message): &Sent| (*from, *to, message.epoch());
+    fn may_omit(&self, expected: &SentMessage) -> bool {
+        let ends = |(from, to, message): &SentMessage| (*from, *to, message.epoch());
         match expected.2 {
             Message::Appended { .. } => self.sent.contains_key(expected),
             Message::Snapshot { .. } => {
                 let mut earlier = self.sent.iter();
-                earlier.any(|(model, real)| transfer_of(real).is_some() && ends(model) == ends(expected))
+                earlier.any(|(model, real)| {
+                    snapshot_transfer_id(real).is_some() && ends(model) == ends(expected)
+                })
             }
             _ => false,
         }
@@ -80,7 +82,7 @@ impl Servers<'_> {
 }
 
 /// Returns the id of a snapshot's transfer, which the gate puts in place of the snapshot's data.
-fn transfer_of(message: &Message) -> Option<u64> {
+fn snapshot_transfer_id(message: &Message) -> Option<u64> {
     match message {
         Message::Snapshot { snapshot, .. } if let SnapshotData::Stored(id) = snapshot.state => Some(id),
         _ => None,
@@ -90,7 +92,7 @@ fn transfer_of(message: &Message) -> Option<u64> {
 /// Describes a message for comparison, with only the ids of its entries and of its snapshot. Their contents
 /// are not compared here, because the replay may rename a key to keep all keys in one partition, and a server
 /// sends a snapshot's data separately. The validator and the reads check the contents.
-fn describe((from, to, message): &Sent) -> String {
+fn describe((from, to, message): &SentMessage) -> String {
     let mut message = message.clone();
     match &mut message {
         Message::Snapshot { epoch, snapshot } => {

@@ -47,7 +47,7 @@ use crate::plan::{Plan, SEGMENT_BYTES};
 use crate::watchdog;
 use anyhow::{Context, ensure};
 use disk::Disk;
-use gate::{Gate, Sent};
+use gate::{Gate, SentMessage};
 use katakv_core::{Limits, MembershipChange, Message, NodeId, Partition, REPLICAS};
 use katakv_model_actors::{Action, Cluster as ModelCluster, ControlInput, MEMBERS};
 use katakv_model_ui::diagram::TraceSteps;
@@ -168,7 +168,7 @@ struct Servers<'a> {
     sessions: Sessions,
     requests: Requests,
     /// Every message of the model so far, and what a server has sent in its place.
-    sent: BTreeMap<Sent, Message>,
+    sent: BTreeMap<SentMessage, Message>,
     /// What is under way, for the report of a divergence.
     during: String,
     /// Dropped last, because it owns the network.
@@ -202,7 +202,7 @@ pub fn replay(model: &ModelCluster, steps: &[Action], setup: &Setup) -> anyhow::
             during: format!("in the outage \"{outage}\""),
             difference: format!("{error:#}"),
             timeline,
-            record: (!outage.kind.goes_back() && outage.records(setup.seed))
+            record: (!outage.kind.may_roll_back_disk() && outage.writes_event_logs(setup.seed))
                 .then_some((record, random::partition(outage.load))),
         }));
     }
@@ -210,7 +210,7 @@ pub fn replay(model: &ModelCluster, steps: &[Action], setup: &Setup) -> anyhow::
         let mut servers = Servers::new(model, &[&prelude, steps].concat(), setup, record.path());
         let actions = prelude.iter().chain(steps).inspect(|_| begun += 1);
         let result = servers
-            .follow(actions)
+            .follow_trace(actions)
             .and_then(|last| servers.end(&last, setup.seed, outage.as_ref()));
         let operations = servers.sessions.history().into_iter();
         let operations = String::from_iter(operations.map(|it| format!("session {}: {it}\n", it.session)));

@@ -3,8 +3,8 @@
 //! The log is read from the wire, and a replica of the model applies it. Every put has a value of its own, so each answer
 //! names a position in that log. The oracle never looks at a token.
 
-use super::gate::Entries;
-use super::sessions::{Answer, Finished, Operation, SESSIONS, describe, short};
+use super::gate::SentEntries;
+use super::sessions::{Answer, FinishedOperation, Operation, SESSIONS, describe, unpadded_value};
 use anyhow::{Context, anyhow, bail, ensure};
 use katakv_core::{
     AckLevel, Bytes, Config, Correct, EntryId, Index, Input, Limits, MemLog, MemStore, Message, Partition,
@@ -14,14 +14,14 @@ use katakv_model_actors::MEMBERS;
 use std::collections::BTreeSet;
 
 /// The store of a partition after each committed entry, by index.
-pub(super) struct Committed {
+pub(super) struct CommittedStates {
     partition: Partition,
     pub stores: Vec<MemStore>,
 }
 
 /// What a session must observe in one partition.
 #[derive(Clone, Copy, Default)]
-struct Expected {
+struct SessionExpectation {
     /// The index of the newest entry that the session has written or read.
     seen: usize,
     /// How many of the session's acknowledged writes are lost.
@@ -34,9 +34,13 @@ struct Expected {
     has_unreported_loss: bool,
 }
 
-impl Committed {
+impl CommittedStates {
     /// Applies the log that ends with `last`.
-    pub fn new(entries: &Entries, partition: Partition, last: EntryId) -> anyhow::Result<Committed> {
+    pub fn new(
+        entries: &SentEntries,
+        partition: Partition,
+        last: EntryId,
+    ) -> anyhow::Result<CommittedStates> {
         let mut log = Vec::new();
         let mut at = last;
         while at != EntryId::ZERO {
@@ -68,7 +72,7 @@ impl Committed {
             step(&Correct, &mut replica, Input::Synced(1), effects);
             stores.push(replica.store().clone());
         }
-        Ok(Committed { partition, stores })
+        Ok(CommittedStates { partition, stores })
     }
 
     pub fn has(&self, entry: EntryId) -> bool {
@@ -80,13 +84,13 @@ impl Committed {
     }
 
     /// Checks the operations on this partition's keys.
-    pub fn check(&self, history: &[Finished]) -> anyhow::Result<()> {
-        let mut sessions = [Expected::default(); SESSIONS];
+    pub fn check(&self, history: &[FinishedOperation]) -> anyhow::Result<()> {
+        let mut sessions = [SessionExpectation::default(); SESSIONS];
         // After each operation: the newest entry that a later linearizable read must include.
         let mut acknowledged = vec![0];
         for (number, finished) in history.iter().enumerate() {
             let durable = self
-                .check_one(
+                .check_operation(
                     finished,
                     &mut sessions[finished.session],
                     acknowledged[finished.began],
@@ -103,10 +107,10 @@ impl Committed {
     }
 
     /// Checks one operation. Returns the index of its entry, if the answer says that a quorum has it.
-    fn check_one(
+    fn check_operation(
         &self,
-        finished: &Finished,
-        session: &mut Expected,
+        finished: &FinishedOperation,
+        session: &mut SessionExpectation,
         acknowledged: usize,
     ) -> anyhow::Result<Option<usize>> {
         let is_wait = matches!(finished.operation, Operation::Wait);
@@ -161,7 +165,7 @@ impl Committed {
                 );
                 let oldest = session.seen.max(if *is_linearizable { acknowledged } else { 0 });
                 let index = (oldest..self.stores.len()).find(|index| self.value(*index, key) == *value);
-                let expected = short(self.value(oldest, key).as_ref());
+                let expected = unpadded_value(self.value(oldest, key).as_ref());
                 session.seen =
                     index.with_context(|| format!("the read must return {expected} or a later value"))?;
             }
@@ -193,8 +197,8 @@ mod tests {
     use katakv_core::{Entry, Epoch, Op};
 
     /// A log in which each entry puts one of `values`.
-    fn committed(values: &str) -> Committed {
-        let mut entries = Entries::new();
+    fn committed(values: &str) -> CommittedStates {
+        let mut entries = SentEntries::new();
         let mut last = EntryId::ZERO;
         for value in values.split(' ') {
             let id = EntryId::new(Epoch(1), last.index.next());
@@ -205,11 +209,11 @@ mod tests {
             entries.insert((partition(), id), (last, Entry { id, payload }));
             last = id;
         }
-        Committed::new(&entries, partition(), last).unwrap()
+        CommittedStates::new(&entries, partition(), last).unwrap()
     }
 
     /// `text` has a session, a level or a kind of read, and a value.
-    fn finished((began, text): (usize, &str)) -> Finished {
+    fn finished((began, text): (usize, &str)) -> FinishedOperation {
         let [session, what, value] = Vec::from_iter(text.split(' '))[..] else {
             panic!("{text}")
         };
@@ -233,7 +237,7 @@ mod tests {
             (_, "LOST") => (get, Answer::Lost(partition())),
             _ => (get, Answer::Value(Some(value.into()))),
         };
-        Finished {
+        FinishedOperation {
             session: session.parse().unwrap(),
             operation,
             answer,

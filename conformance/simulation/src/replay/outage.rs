@@ -15,7 +15,7 @@ impl Servers<'_> {
             injector.inject(&mut self.cluster, round)?;
             workload.begin_risky_writes(&self.sessions, outage.load == Load::ManySessions);
             self.run_load(workload, 2)?;
-            injector.endure(&mut self.cluster)?;
+            injector.let_fault_last(&mut self.cluster)?;
             // These operations meet the victim as it returns.
             self.cluster.end_faults(|_| true);
             self.run_load(workload, 1)?;

@@ -11,7 +11,7 @@ use std::net::SocketAddr;
 use tokio::io::{AsyncWriteExt, BufReader};
 
 /// A key in the last partition, which no oracle checks. It makes a command or a pipeline span two partitions.
-const FILLER: &str = "a";
+const FILLER_KEY: &str = "a";
 
 pub(super) struct RedisSession {
     server: SocketAddr,
@@ -43,7 +43,7 @@ impl RedisSession {
                 Answer::Failed("no follower has it".to_owned())
             }
             (Ok(_), _) => Answer::Done,
-            (Err(error), _) if let Some(partition) = lost_in(&error) => Answer::Lost(partition),
+            (Err(error), _) if let Some(partition) = lost_partition(&error) => Answer::Lost(partition),
             (Err(error), _) if error.starts_with("UNKNOWN") => Answer::Unknown(error),
             (Err(error), _) => Answer::Failed(error),
         })))
@@ -63,7 +63,10 @@ impl RedisSession {
                 let [key, value] = [key, value].map(|bytes| String::from_utf8_lossy(bytes));
                 match form {
                     0 => vec![command(&["SET", &key, &value])],
-                    1 => vec![command(&["SET", FILLER, "1"]), command(&["MSET", &key, &value])],
+                    1 => vec![
+                        command(&["SET", FILLER_KEY, "1"]),
+                        command(&["MSET", &key, &value]),
+                    ],
                     2 => vec![command(&["GETSET", &key, &value])],
                     _ => in_transaction(command(&["SET", &key, &value])),
                 }
@@ -83,7 +86,7 @@ impl RedisSession {
                 };
                 match form {
                     0 => vec![command(&["GET", &key])],
-                    1 => vec![command(&["MGET", FILLER, &key])],
+                    1 => vec![command(&["MGET", FILLER_KEY, &key])],
                     2 => vec![command(&["MGET", &neighbour, &key])],
                     _ => in_transaction(command(&["GET", &key])),
                 }
@@ -141,7 +144,7 @@ impl RedisSession {
 }
 
 /// The first partition that the error `LOST` names.
-fn lost_in(error: &str) -> Option<Partition> {
+fn lost_partition(error: &str) -> Option<Partition> {
     let rest = error.strip_prefix("LOST")?;
     Partition::all().find(|partition| rest.contains(&format!(" {partition}")))
 }

@@ -9,7 +9,7 @@
 //! that has given up in the trace.
 
 use super::gate::Call;
-use super::sessions::{IN_TRACE, Operation, Sessions};
+use super::sessions::{Operation, Sessions, TRACE_SESSIONS};
 use super::steps::compare;
 use super::{KEY, Servers, Setup, partition};
 use crate::cluster::Cluster;
@@ -64,7 +64,7 @@ pub(super) struct Requests {
 
 impl Requests {
     pub fn new(model: &ModelCluster, setup: &Setup) -> Requests {
-        let mut others = Vec::from_iter(0..IN_TRACE);
+        let mut others = Vec::from_iter(0..TRACE_SESSIONS);
         others.rotate_left(usize::from(setup.through_redis));
         Requests {
             actor: model.scope.client.map(|_| others.remove(0)),
@@ -108,7 +108,7 @@ impl Servers<'_> {
         let (Some(session), Some(request)) = (self.requests.actor, request) else {
             return Ok(());
         };
-        let body = for_servers(&request.body);
+        let body = to_server_request(&request.body);
         let is_retry = self
             .requests
             .awaited
@@ -124,7 +124,7 @@ impl Servers<'_> {
                 return Ok(());
             }
         }
-        let call = self.steer(session, &body, node)?;
+        let call = self.steer_request_to(session, &body, node)?;
         self.requests.prepared.insert(request.id, call);
         self.requests.awaited = Some((request.clone(), call));
         Ok(())
@@ -146,19 +146,19 @@ impl Servers<'_> {
             _ => false,
         };
         for request in requests {
-            let body = for_servers(&request.body);
+            let body = to_server_request(&request.body);
             let call = if let Some(operation) = Operation::of(&body).filter(|_| is_for_session)
                 && let Some(session) = self.requests.choose_session(&self.sessions, epoch)
             {
                 self.sessions.begin(session, vec![operation]);
-                self.steer(session, &body, node)?
+                self.steer_request_to(session, &body, node)?
             } else {
                 let prepared = self.requests.prepared.remove(&request.id);
                 let usable = prepared.filter(|call| call.link.node == node && self.gate.is_open(call.link));
                 usable.map_or_else(|| self.gate.own_call(node), Ok)?
             };
             self.gate
-                .request(&self.cluster, call, to_replica(partition(), body));
+                .request(&self.cluster, call, non_deferrable_request(partition(), body));
             self.requests.pending.push((request.id, call));
         }
         Ok(())
@@ -223,7 +223,7 @@ impl Servers<'_> {
     }
 
     /// Runs the clients until `session` sends `body` to `node`. At any other node, the gate refuses the request.
-    fn steer(&mut self, session: usize, body: &RequestBody, node: NodeId) -> anyhow::Result<Call> {
+    fn steer_request_to(&mut self, session: usize, body: &RequestBody, node: NodeId) -> anyhow::Result<Call> {
         let refusal = if body.needs_leader() {
             Refusal::NotLeader { leader: Some(node) }
         } else {
@@ -233,7 +233,7 @@ impl Servers<'_> {
         };
         for _ in 0..STEPS_TO_SEND_MAX {
             self.settle(&[self.machines.application])?;
-            let is_next = |sent: &RequestBody| *sent == RequestBody::Register || is_same(sent, body);
+            let is_next = |sent: &RequestBody| *sent == RequestBody::Register || is_same_request(sent, body);
             let attempt = self
                 .gate
                 .traffic()
@@ -264,13 +264,13 @@ impl Servers<'_> {
         bail!(
             "a client does not send the model's request to {node}\n  model:  {body}\n  client: {}\n{}",
             Vec::from_iter(sent).join("; "),
-            self.sessions.history_of(session)
+            self.sessions.describe_history(session)
         )
     }
 }
 
 /// Whether a real client's request is the model's, apart from its write id.
-fn is_same(real: &RequestBody, model: &RequestBody) -> bool {
+fn is_same_request(real: &RequestBody, model: &RequestBody) -> bool {
     match model {
         RequestBody::Write { level, .. } => real.ops() == model.ops() && real.write_level() == Some(*level),
         _ => real == model,
@@ -278,7 +278,7 @@ fn is_same(real: &RequestBody, model: &RequestBody) -> bool {
 }
 
 /// The model's request with its TTLs in milliseconds. A hash tag puts its second key into the partition of the first.
-fn for_servers(body: &RequestBody) -> RequestBody {
+fn to_server_request(body: &RequestBody) -> RequestBody {
     let mut body = body.clone();
     for op in body.ops_mut() {
         if let Op::PutWithTtl { ttl_ms, .. } = op {
@@ -298,7 +298,7 @@ fn for_servers(body: &RequestBody) -> RequestBody {
 }
 
 /// A request that the replica may not defer, as in the model.
-pub(super) fn to_replica(partition: Partition, body: RequestBody) -> ClientRequest {
+pub(super) fn non_deferrable_request(partition: Partition, body: RequestBody) -> ClientRequest {
     ClientRequest::Partition {
         partition,
         body,

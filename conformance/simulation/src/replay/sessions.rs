@@ -27,7 +27,7 @@ pub(super) const SESSIONS: usize = 48;
 
 /// How many sessions send requests of the trace. That includes only one Redis connection, because the Redis
 /// port would merge the writes of two into one entry.
-pub(super) const IN_TRACE: usize = 3;
+pub(super) const TRACE_SESSIONS: usize = 3;
 
 /// An operation of a session. `form` chooses among equivalent commands, such as `SET` and `MSET`. Form 0
 /// sends the model's request.
@@ -65,7 +65,7 @@ pub(super) enum Answer {
 
 /// An operation that has ended.
 #[derive(Clone, Debug)]
-pub(super) struct Finished {
+pub(super) struct FinishedOperation {
     pub session: usize,
     pub operation: Operation,
     pub answer: Answer,
@@ -74,7 +74,7 @@ pub(super) struct Finished {
 }
 
 struct Progress {
-    history: Vec<Finished>,
+    history: Vec<FinishedOperation>,
     /// For each session, how many of its operations have not ended.
     open: [usize; SESSIONS],
 }
@@ -140,17 +140,17 @@ impl Sessions {
     }
 
     /// All operations, in the order in which they have ended.
-    pub fn history(&self) -> Vec<Finished> {
+    pub fn history(&self) -> Vec<FinishedOperation> {
         self.progress.lock().history.clone()
     }
 
-    pub fn history_of(&self, session: usize) -> String {
+    pub fn describe_history(&self, session: usize) -> String {
         describe(&self.history(), session)
     }
 }
 
 /// Lists the operations of one session, one per line.
-pub(super) fn describe(history: &[Finished], session: usize) -> String {
+pub(super) fn describe(history: &[FinishedOperation], session: usize) -> String {
     let own = history.iter().filter(|it| it.session == session);
     let lines: String = own.map(|it| format!("\n  {it}")).collect();
     format!(
@@ -173,7 +173,7 @@ impl Connection {
             let mut progress = progress.lock();
             progress.open[session] -= pipeline.len();
             for (operation, answer) in pipeline.into_iter().zip(answers) {
-                progress.history.push(Finished {
+                progress.history.push(FinishedOperation {
                     session,
                     operation,
                     answer,
@@ -216,18 +216,18 @@ impl Operation {
 }
 
 /// A value without its padding.
-pub(super) fn short(value: Option<&Bytes>) -> String {
+pub(super) fn unpadded_value(value: Option<&Bytes>) -> String {
     value.map_or("nothing".to_owned(), |value| {
         String::from_utf8_lossy(value).trim_end().to_owned()
     })
 }
 
-impl fmt::Display for Finished {
+impl fmt::Display for FinishedOperation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.operation {
             Operation::Put {
                 key, value, level, ..
-            } => write!(f, "put {key}={} at level {level}", short(Some(value)))?,
+            } => write!(f, "put {key}={} at level {level}", unpadded_value(Some(value)))?,
             Operation::Get {
                 key,
                 is_linearizable: true,
@@ -240,7 +240,7 @@ impl fmt::Display for Finished {
         }
         match &self.answer {
             Answer::Done => write!(f, " → OK"),
-            Answer::Value(value) => write!(f, " → {}", short(value.as_ref())),
+            Answer::Value(value) => write!(f, " → {}", unpadded_value(value.as_ref())),
             Answer::Lost(partition) => write!(f, " → LOST in {partition}"),
             Answer::Unknown(error) | Answer::Failed(error) => write!(f, " → {error}"),
         }

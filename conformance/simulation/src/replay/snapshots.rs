@@ -31,10 +31,10 @@ impl Servers<'_> {
         // The first flush may end a checkpoint that has begun before the entries were applied.
         for _ in 0..2 {
             // Each status request wakes the workers: first to begin a checkpoint, and then to finish it.
-            self.replicas_of(node)?;
+            self.replica_statuses(node)?;
             self.disks[machine].release_flush();
             self.settle(&[machine])?;
-            self.replicas_of(node)?;
+            self.replica_statuses(node)?;
             for input in self.disks[machine].take_inputs() {
                 match input {
                     Input::Compact { to } if to >= applied => return Ok(()),

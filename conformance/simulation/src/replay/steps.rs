@@ -1,6 +1,6 @@
 //! Takes the model's steps on whole servers, and compares the two sides after each.
 
-use super::requests::{own_connections, to_replica};
+use super::requests::{non_deferrable_request, own_connections};
 use super::skip_reason::{has_left, has_no_replica_yet};
 use super::{KEY, Servers, SkipReason, partition};
 use crate::cluster::process::describe_reply;
@@ -21,8 +21,11 @@ const FLUSH_DELAY: Duration = Duration::from_millis(1010);
 
 impl Servers<'_> {
     /// Bootstraps the cluster and takes `actions`. Returns the model's last state.
-    pub(super) fn follow<'a>(&mut self, actions: impl Iterator<Item = &'a Action>) -> anyhow::Result<State> {
-        self.cluster.operate(own_connections(&self.cluster));
+    pub(super) fn follow_trace<'a>(
+        &mut self,
+        actions: impl Iterator<Item = &'a Action>,
+    ) -> anyhow::Result<State> {
+        self.cluster.run_as_operator(own_connections(&self.cluster));
         self.settle(&Vec::from_iter(0..self.cluster.hosts.len()))?;
         self.gate.traffic().holds_messages = true;
         let mut state = self.model.empty();
@@ -35,7 +38,7 @@ impl Servers<'_> {
             for disk in &self.disks {
                 disk.take_inputs();
             }
-            self.take(action, &state, &next)?;
+            self.take_step(action, &state, &next)?;
             if state.find(action.node()).is_some() {
                 self.compare_messages(action.node(), &next.effects, has_left(&state, action.node()))?;
                 self.compare_replies(action.node(), &next.effects)?;
@@ -46,7 +49,7 @@ impl Servers<'_> {
         Ok(state)
     }
 
-    fn take(&mut self, action: &Action, before: &State, next: &Transition) -> anyhow::Result<()> {
+    fn take_step(&mut self, action: &Action, before: &State, next: &Transition) -> anyhow::Result<()> {
         let node = action.node();
         let machine = usize::from(node.0);
         match (action, next.input.as_deref()) {
@@ -75,7 +78,7 @@ impl Servers<'_> {
                 }
                 self.deliver(*from, node, message)?;
             }
-            (_, Some(Input::Timeout(timer))) => self.fire(node, *timer)?,
+            (_, Some(Input::Timeout(timer))) => self.fire_timer(node, *timer)?,
             (_, Some(Input::Synced(_))) => ensure!(
                 self.disks[machine].release_sync(),
                 "{node} is not syncing its log"
@@ -90,7 +93,7 @@ impl Servers<'_> {
     }
 
     /// Advances the clock of `node` until its timer fires. No other step advances it, so the timer runs for its whole time.
-    fn fire(&mut self, node: NodeId, timer: Timer) -> anyhow::Result<()> {
+    fn fire_timer(&mut self, node: NodeId, timer: Timer) -> anyhow::Result<()> {
         let machine = usize::from(node.0);
         let mut waited = Duration::ZERO;
         while waited < TIMER_MAX {
@@ -158,8 +161,8 @@ impl Servers<'_> {
         };
         compare(
             &format!("{node} has another state"),
-            [positions(&model)],
-            [positions(&status)],
+            [describe_positions(&model)],
+            [describe_positions(&status)],
         )?;
         let tokens = state.history.acks.iter().map(|ack| ack.at).chain([EntryId::ZERO]);
         let mut reads = Vec::from_iter(tokens.map(|seen| RequestBody::Read {
@@ -183,7 +186,7 @@ impl Servers<'_> {
                 _ => None,
             });
             let what = format!("{node} has another reply to `{read}`");
-            let real = self.ask(node, to_replica(partition(), read))?;
+            let real = self.ask(node, non_deferrable_request(partition(), read))?;
             compare(&what, model, [describe_reply(&real)])?;
         }
         Ok(())
@@ -191,13 +194,13 @@ impl Servers<'_> {
 
     pub(super) fn status(&mut self, node: NodeId, partition: Partition) -> anyhow::Result<PartitionStatus> {
         let found = self
-            .replicas_of(node)?
+            .replica_statuses(node)?
             .into_iter()
             .find(|it| it.partition == partition);
         found.with_context(|| format!("the status of {node} lacks {partition}"))
     }
 
-    pub(super) fn replicas_of(&mut self, node: NodeId) -> anyhow::Result<Vec<PartitionStatus>> {
+    pub(super) fn replica_statuses(&mut self, node: NodeId) -> anyhow::Result<Vec<PartitionStatus>> {
         let ClientReply::Status(status) = self.ask(node, ClientRequest::Status)? else {
             bail!("{node} does not tell its status");
         };
@@ -221,7 +224,7 @@ impl Servers<'_> {
     }
 }
 
-fn positions(status: &PartitionStatus) -> String {
+fn describe_positions(status: &PartitionStatus) -> String {
     let leader = status
         .leader
         .map_or("none".to_owned(), |leader| leader.to_string());

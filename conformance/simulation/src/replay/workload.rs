@@ -10,7 +10,7 @@ use rand::{RngExt, SeedableRng};
 /// The size to which the first values are padded, to make checkpoints due. A checkpoint with all of them must
 /// fit into one simulated segment.
 const VALUE_BYTES: usize = 100;
-const PADDED_MAX: u32 = 80;
+const PADDED_VALUES_MAX: u32 = 80;
 
 pub(super) struct Workload {
     pub rng: StdRng,
@@ -74,7 +74,7 @@ impl Workload {
             .into_iter()
             .enumerate()
         {
-            let gets = self.gets([key, KEY.into()]);
+            let gets = self.draw_gets([key, KEY.into()]);
             self.begin(sessions, session, gets.into());
         }
     }
@@ -97,7 +97,7 @@ impl Workload {
             } else {
                 [second, first]
             };
-            pipeline.extend(self.gets(keys));
+            pipeline.extend(self.draw_gets(keys));
             self.begin(sessions, session, pipeline);
         }
     }
@@ -114,28 +114,32 @@ impl Workload {
 
     fn put(&mut self, key: Bytes, level: AckLevel) -> Operation {
         self.values += 1;
-        let bytes = if self.values < PADDED_MAX { VALUE_BYTES } else { 0 };
+        let bytes = if self.values < PADDED_VALUES_MAX {
+            VALUE_BYTES
+        } else {
+            0
+        };
         let value = format!("w{:<bytes$}", self.values).into();
         Operation::Put {
             key,
             value,
             level,
-            form: self.form(),
+            form: self.draw_form(),
         }
     }
 
     /// Draws the gets of one pipeline, which all have the same mode.
-    fn gets<const N: usize>(&mut self, keys: [Bytes; N]) -> [Operation; N] {
+    fn draw_gets<const N: usize>(&mut self, keys: [Bytes; N]) -> [Operation; N] {
         let is_linearizable = self.rng.random_ratio(1, 3);
         keys.map(|key| Operation::Get {
             key,
             is_linearizable,
-            form: self.form(),
+            form: self.draw_form(),
         })
     }
 
     fn get(&mut self, key: Bytes) -> Operation {
-        let [get] = self.gets([key]);
+        let [get] = self.draw_gets([key]);
         get
     }
 
@@ -145,7 +149,7 @@ impl Workload {
     }
 
     /// Draws the form of an operation. The plain form is twice as likely as each other one.
-    fn form(&mut self) -> u8 {
+    fn draw_form(&mut self) -> u8 {
         self.rng.random_range(0..5_u8).saturating_sub(1)
     }
 }

@@ -11,14 +11,14 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// The longest wait of a caller that is in a hurry. The other callers wait for as long as the client does.
-const HURRY_MS_MAX: u64 = 50;
+const SHORT_TIMEOUT_MS_MAX: u64 = 50;
 pub(super) const NO_TIMEOUT: Duration = Duration::from_secs(3600);
 
 /// How long after the faults every partition has a leader.
-const RECOVERY: Duration = Duration::from_secs(2);
+const RECOVERY_TIME: Duration = Duration::from_secs(2);
 /// How many times a client asks the leader of each partition after that recovery. Any one request may still
 /// find a new leader.
-const QUESTIONS: u32 = 3;
+const READS_PER_LEADER: u32 = 3;
 
 /// Which requests a client prefers.
 #[derive(Clone, Copy, PartialEq)]
@@ -85,8 +85,8 @@ pub async fn run_client(
 /// Records reads that show whether the client remembers the leaders, which it can find once the faults are
 /// over.
 async fn ask_leaders(number: u32, client: &Client, within: Duration, history: &History) {
-    sleep(RECOVERY).await;
-    for partition in (0..QUESTIONS).flat_map(|_| partitions()) {
+    sleep(RECOVERY_TIME).await;
+    for partition in (0..READS_PER_LEADER).flat_map(|_| partitions()) {
         let session = &mut Session::default();
         let request = Request::AskLeader { partition, within };
         let answer = call(client, session, request.clone());
@@ -151,7 +151,7 @@ impl<C: Fn() -> Client> Caller<'_, C> {
     async fn send_request(&mut self) {
         let request = self.choose();
         let timeout = match self.rng.random_ratio(1, 15) {
-            true => Duration::from_millis(self.rng.random_range(0..HURRY_MS_MAX)),
+            true => Duration::from_millis(self.rng.random_range(0..SHORT_TIMEOUT_MS_MAX)),
             false => NO_TIMEOUT,
         };
         self.send(request, timeout).await;
@@ -161,7 +161,7 @@ impl<C: Fn() -> Client> Caller<'_, C> {
         let of = (self.number, self.session.0);
         let answer = call(&self.client, &mut self.session.1, request.clone());
         match self.history.record(of, request.clone(), timeout, answer).await {
-            Some(Ok(answer)) => self.note(&request, answer),
+            Some(Ok(answer)) => self.remember_answer(&request, answer),
             Some(Err(Error::Lost { partition, range })) => self.session.1.forget(partition, &range),
             Some(Err(Error::Conflict { .. })) => self.versions.clear(),
             Some(Err(_)) => {}
@@ -171,7 +171,7 @@ impl<C: Fn() -> Client> Caller<'_, C> {
     }
 
     /// Remembers what later requests depend on.
-    fn note(&mut self, request: &Request, answer: Answer) {
+    fn remember_answer(&mut self, request: &Request, answer: Answer) {
         match (request, answer) {
             (Request::Write { transaction, .. }, Answer::Written(written)) => {
                 for op in &transaction.ops {

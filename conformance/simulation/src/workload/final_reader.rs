@@ -26,7 +26,7 @@ pub async fn read_final_state(client: &Client, placement: &Placement, history: &
         ask(client, history, (number, &mut session), Request::Confirm).await;
     }
     let session = &mut (history.new_session(), Session::default());
-    for (partition, at) in entries(history) {
+    for (partition, at) in written_entries(history) {
         ask(
             client,
             history,
@@ -64,7 +64,7 @@ pub async fn read_final_state(client: &Client, placement: &Placement, history: &
 }
 
 /// Every entry that a client knows as its write.
-fn entries(history: &History) -> BTreeSet<(Partition, EntryId)> {
+fn written_entries(history: &History) -> BTreeSet<(Partition, EntryId)> {
     let entry = |operation: Operation| {
         let Request::Write { transaction, .. } = operation.request else {
             return None;

@@ -3,7 +3,7 @@
 //!
 //! Every key holds a number that only grows. So each answer says where it stands among the changes of its keys.
 
-use crate::history::{History, RedisCommand, RedisOperation, Touch};
+use crate::history::{History, KeyAccess, RedisCommand, RedisOperation};
 use katakv_client::client::Partition;
 use katakv_machines::{STEP, TcpStream};
 use rand::RngExt;
@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep, timeout};
 pub const REDIS_CLIENTS: std::ops::RangeInclusive<u32> = 13..=16;
 const PAUSE_MS_MAX: u64 = 500;
 /// The last of the clients waits for a pipeline no longer than this.
-const GIVES_UP_MS_MAX: u64 = 200;
+const ABANDON_AFTER_MS_MAX: u64 = 200;
 /// Longer than the server tries to execute a command.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(12);
 const ROUND_TRIP: Duration = STEP.saturating_mul(2);
@@ -104,7 +104,7 @@ async fn close(mut connection: TcpStream, pipeline: usize, history: History) {
     sleep(ROUND_TRIP).await;
     let bytes = connection.peek(&mut late).await.unwrap_or(0);
     let mut late = &late[..bytes];
-    for (place, replies) in history.unanswered(pipeline) {
+    for (place, replies) in history.unanswered_commands(pipeline) {
         for _ in 0..replies {
             if let Some(answer) = read_reply(&mut late).await {
                 history.note_answer(place, &answer);
@@ -118,7 +118,7 @@ pub fn key_in(partition: Partition, name: &str) -> String {
     format!("r{{{}}}{name}", tag.unwrap_or_default())
 }
 
-fn on_key(name: &str, key: String, touch: Touch) -> RedisCommand {
+fn single_key_command(name: &str, key: String, touch: KeyAccess) -> RedisCommand {
     let requests = vec![vec![name.to_owned(), key.clone()]];
     let touches = vec![(key, touch)];
     RedisCommand { requests, touches }
@@ -128,18 +128,19 @@ impl Client {
     /// Draws the next pipeline, and the time after which the client abandons it, if at all.
     fn choose_pipeline(&mut self) -> (Vec<RedisCommand>, Option<Duration>) {
         if let Some(key) = self.abandoned.pop() {
-            return (vec![on_key("GET", key, Touch::Reads)], None);
+            return (vec![single_key_command("GET", key, KeyAccess::Reads)], None);
         }
         let is_hasty = self.number % 100 == *REDIS_CLIENTS.end();
         let gives_up_after =
-            is_hasty.then(|| Duration::from_millis(self.rng.random_range(1..GIVES_UP_MS_MAX)));
+            is_hasty.then(|| Duration::from_millis(self.rng.random_range(1..ABANDON_AFTER_MS_MAX)));
         if is_hasty && self.rng.random_bool(0.7) {
             // Use new keys, so that they show which commands are executed, and when.
             let name: u32 = self.rng.random();
             let keys = [0, 1, 2].map(|place| key_in(PARTITIONS[place % 2], &format!("{name:x}.{place}")));
             self.abandoned = vec![keys[2].clone(), keys[1].clone()];
             return (
-                keys.map(|key| on_key("INCR", key, Touch::Adds)).into(),
+                keys.map(|key| single_key_command("INCR", key, KeyAccess::Adds))
+                    .into(),
                 gives_up_after,
             );
         }
@@ -205,7 +206,7 @@ impl Client {
             ]
         };
         let (requests, touches) = match (kind, &mut self.set) {
-            (0, _) => (vec![words(&["GET", &a])], vec![(a, Touch::Reads)]),
+            (0, _) => (vec![words(&["GET", &a])], vec![(a, KeyAccess::Reads)]),
             (1, _) => {
                 // Keys of one partition, or of both.
                 let keys = if a < b {
@@ -215,23 +216,26 @@ impl Client {
                 };
                 (
                     vec![words(&["MGET", &keys[0], &keys[1]])],
-                    keys.map(|key| (key, Touch::Reads)).into(),
+                    keys.map(|key| (key, KeyAccess::Reads)).into(),
                 )
             }
-            (2..4, _) => (vec![words(&["GET", &register])], vec![(register, Touch::Reads)]),
+            (2..4, _) => (
+                vec![words(&["GET", &register])],
+                vec![(register, KeyAccess::Reads)],
+            ),
             (4, Some(set)) => {
                 *set += 1;
                 (
                     vec![words(&["SET", &register, &set.to_string()])],
-                    vec![(register, Touch::Sets(*set))],
+                    vec![(register, KeyAccess::Sets(*set))],
                 )
             }
-            (4 | 5, _) => (vec![words(&["INCR", &a])], vec![(a, Touch::Adds)]),
-            (6, _) => (both("INCR"), vec![(a, Touch::Adds), (b, Touch::Adds)]),
-            (7, _) => (both("GET"), vec![(a, Touch::Reads), (b, Touch::Reads)]),
+            (4 | 5, _) => (vec![words(&["INCR", &a])], vec![(a, KeyAccess::Adds)]),
+            (6, _) => (both("INCR"), vec![(a, KeyAccess::Adds), (b, KeyAccess::Adds)]),
+            (7, _) => (both("GET"), vec![(a, KeyAccess::Reads), (b, KeyAccess::Reads)]),
             _ => (
                 vec![words(&["EVAL", SCRIPT, "2", &a, &b])],
-                vec![(a, Touch::Adds), (b, Touch::Reads)],
+                vec![(a, KeyAccess::Adds), (b, KeyAccess::Reads)],
             ),
         };
         RedisCommand { requests, touches }

@@ -78,7 +78,7 @@ impl User {
             let page = (0..self.rng.random_range(1..=PARALLEL_MAX))
                 .map(|_| self.choose())
                 .collect();
-            self.load(page).await;
+            self.load_page(page).await;
             self.merge_cookies(0.7).await;
         }
         self.merge_cookies(1.0).await;
@@ -107,7 +107,7 @@ impl User {
     }
 
     /// Sends the requests of a page at once. The first one's cookie replaces the user's, and the others wait to be merged.
-    async fn load(&mut self, page: Vec<WebAction>) {
+    async fn load_page(&mut self, page: Vec<WebAction>) {
         let responses = Vec::from_iter(page.iter().map(|action| self.request(action.clone(), "")));
         for (place, (action, response)) in page.into_iter().zip(responses).enumerate() {
             let (answer, cookie) = response.await;
@@ -162,7 +162,7 @@ impl User {
         let began = history.now();
         async move {
             let mut lines = replies.await.unwrap_or_else(|_| vec!["-closed".to_owned()]);
-            let answer = answer_in(&lines);
+            let answer = parse_answer(&lines);
             history.record_web(WebRequest {
                 user,
                 began,
@@ -177,7 +177,7 @@ impl User {
     }
 }
 
-fn answer_in(lines: &[String]) -> WebAnswer {
+fn parse_answer(lines: &[String]) -> WebAnswer {
     match lines.iter().find_map(|line| line.strip_prefix('-')) {
         Some(error) if error.starts_with("LOST") => {
             let is_named = |partition: &Partition| error.contains(&format!(" of {partition}"));

@@ -63,7 +63,7 @@ fn run_beside<F: Future<Output = ()> + Send + 'static>(
     let client = client(process::redis_address(&cluster.hosts[nodes].machine));
     let has_ended = Arc::new(AtomicBool::new(false));
     let flag = Arc::clone(&has_ended);
-    cluster.operate(Box::pin(async move {
+    cluster.run_as_operator(Box::pin(async move {
         client.await;
         flag.store(true, Ordering::Relaxed);
         Ok(())

@@ -4,20 +4,20 @@
 use katakv_core::{NodeId, REPLICAS};
 use katakv_server::ops::layout::Command;
 use katakv_simulation::operations::phases;
-use katakv_simulation::operations::world::{Lived, SECOND, World};
+use katakv_simulation::operations::world::{RunResult, SECOND, World};
 use katakv_simulation::plan::{FaultKind, LeftOut, Plan, Seed};
 use katakv_wire::placement::LISTING;
 use katakv_wire::wire::LayoutChange;
 
 /// Runs `test` on a new cluster.
-fn with_cluster(seed: u64, nodes: usize, test: impl FnOnce(&mut World<'_>) -> Lived) {
+fn with_cluster(seed: u64, nodes: usize, test: impl FnOnce(&mut World<'_>) -> RunResult) {
     let mut plan = Plan::new(&Seed::new(seed).operations(), &LeftOut::new());
     // After a leadership transfer, the next leader would correct the address of the first.
     plan.balance_after = None;
     let record = tempfile::tempdir().unwrap();
     let mut world = World::new(&mut plan, record.path(), nodes);
     world.disable_hairpin();
-    world.found();
+    world.bootstrap_cluster();
     world.converge().unwrap();
     // Until its first change, the list is not stored, and follows the configuration by itself.
     phases::one_address_changes(&mut world).unwrap();
@@ -25,8 +25,8 @@ fn with_cluster(seed: u64, nodes: usize, test: impl FnOnce(&mut World<'_>) -> Li
     assert_eq!(test(&mut world), Ok(()));
 }
 
-fn restart(world: &mut World<'_>, node: NodeId) -> Lived {
-    world.without(node, FaultKind::Stop, |_| Ok(()))?;
+fn restart(world: &mut World<'_>, node: NodeId) -> RunResult {
+    world.with_node_away(node, FaultKind::Stop, |_| Ok(()))?;
     world.wait(2 * SECOND)
 }
 
@@ -35,7 +35,7 @@ fn configure(world: &mut World<'_>, node: NodeId) {
     world.file.lock().nodes.addresses[usize::from(node.0)] = world.nodes[&node].address.into();
 }
 
-fn is_listed_correctly(world: &mut World<'_>, node: NodeId) -> Lived<bool> {
+fn is_listed_correctly(world: &mut World<'_>, node: NodeId) -> RunResult<bool> {
     Ok(world.layout()?.address(node) == Some(&world.nodes[&node].address.into()))
 }
 
@@ -112,7 +112,7 @@ fn a_node_that_looks_for_a_silent_peer_does_not_connect_to_itself() {
         let [node, peer] = [0, 1].map(NodeId);
         restart(world, node)?;
         world.host(peer).kill();
-        assert!(!world.agrees(node, "/stopz", 5 * SECOND)?);
+        assert!(!world.probe_succeeds_within(node, "/stopz", 5 * SECOND)?);
         assert!(!world.host(node).machine.has_dialed_itself());
         Ok(())
     });

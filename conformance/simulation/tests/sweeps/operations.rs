@@ -52,7 +52,7 @@ fn a_worker_without_a_partition_makes_its_checkpoints_while_a_router_waits() {
     let mut plan = Plan::new(&Seed::new(0).operations(), &LeftOut::new());
     let record = tempfile::tempdir().unwrap();
     let mut world = World::new(&mut plan, record.path(), REPLICAS);
-    world.found();
+    world.bootstrap_cluster();
     world.converge().and_then(|()| world.grow_to(5)).unwrap();
     let [from, to] = [0, 4].map(katakv_core::NodeId);
     for partition in links::unused_partitions() {
@@ -66,12 +66,12 @@ fn a_worker_without_a_partition_makes_its_checkpoints_while_a_router_waits() {
 }
 
 /// Lets `phase` happen to a new cluster, once for each seed.
-fn live_through(phase: fn(&mut World<'_>) -> world::Lived, seeds: std::ops::Range<u64>) {
+fn live_through(phase: fn(&mut World<'_>) -> world::RunResult, seeds: std::ops::Range<u64>) {
     for seed in seeds {
         let mut plan = Plan::new(&Seed::new(seed).operations(), &LeftOut::new());
         let record = tempfile::tempdir().unwrap();
         let mut world = World::new(&mut plan, record.path(), REPLICAS);
-        world.found();
+        world.bootstrap_cluster();
         let lived = world.converge().and_then(|()| phase(&mut world));
         assert_eq!(lived.and_then(|()| world.converge()), Ok(()), "seed {seed}");
     }
@@ -140,12 +140,12 @@ fn a_forwarded_write_whose_reply_is_lost_is_not_sent_again() {
 #[test]
 fn a_node_that_is_replaced_deletes_its_data_before_it_exits() {
     let replace = |world: &mut World<'_>| {
-        let (node, heir) = (world.members()[0], world.add()?);
+        let (node, heir) = (world.members()[0], world.add_node()?);
         let (by, redis) = (world.nodes[&heir].address.into(), None);
-        world.give_up(node);
+        world.mark_retired(node);
         // The node finds out late that its replicas have moved, and only operators reach it until then.
         let replaced = world.with_fault(FaultKind::CutFromPeers, node, |world| {
-            let replaced = world.type_in(0, &Command::Replace { node, by, redis });
+            let replaced = world.begin_command(0, &Command::Replace { node, by, redis });
             let has_moved = |layout: Layout| Partition::all().all(|of| !layout.holds(node, of));
             while !has_moved(world.layout()?) {
                 world.wait(world::SECOND / 4)?;
@@ -153,10 +153,10 @@ fn a_node_that_is_replaced_deletes_its_data_before_it_exits() {
             world.wait(world::SECOND).map(|()| replaced)
         })?;
         world.finish(&replaced)?.map_err(|failure| failure.to_string())?;
-        world.until("a removed node stops", |world| !world.host(node).is_running())?;
+        world.wait_until("a removed node stops", |world| !world.host(node).is_running())?;
         let left = world.host(node).inspect().unwrap().partitions;
         assert!(left.iter().all(|of| of.last == EntryId::ZERO), "{left:?}");
-        world.see_off(node)
+        world.await_removed_node_exit(node)
     };
     live_through(replace, 0..1);
 }

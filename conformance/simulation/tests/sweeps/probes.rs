@@ -5,13 +5,13 @@ use katakv_core::{NodeId, Partition, REPLICAS};
 use katakv_simulation::operations::convergence::get;
 use katakv_simulation::operations::links::put;
 use katakv_simulation::operations::takeovers::{ABSENCES, BadLink, NOTICED_WITHIN};
-use katakv_simulation::operations::world::{APPLICATIONS, HTTP_PORT, Lived, SECOND, World};
+use katakv_simulation::operations::world::{APPLICATIONS, HTTP_PORT, RunResult, SECOND, World};
 use katakv_simulation::plan::{FaultKind, LeftOut, Plan, Seed};
 
 const FAULTY: NodeId = NodeId(0);
 
 /// Runs `test` on three new clusters. In each, another node leads all partitions.
-fn with_each_leader(fault: FaultKind, test: impl Fn(&mut World<'_>, u8) -> Lived) {
+fn with_each_leader(fault: FaultKind, test: impl Fn(&mut World<'_>, u8) -> RunResult) {
     for leader in 0..3 {
         let mut plan = Plan::new(&Seed::new(0).operations(), &LeftOut::new());
         plan.balance_after = None;
@@ -20,7 +20,7 @@ fn with_each_leader(fault: FaultKind, test: impl Fn(&mut World<'_>, u8) -> Lived
         // Use larger log segments. A leader keeps its entries for a follower whose disk is full, and a
         // checkpoint must still fit into one segment.
         world.plan.segment_bytes = 256 << 10;
-        world.found();
+        world.bootstrap_cluster();
         for machine in APPLICATIONS {
             world.hosts[machine].kill();
         }
@@ -34,10 +34,10 @@ fn with_each_leader(fault: FaultKind, test: impl Fn(&mut World<'_>, u8) -> Lived
 
 /// Fails unless exactly the nodes in `ready` pass `/readyz`, exactly those in `may_stop` pass `/stopz`, and
 /// the metric of n2 agrees.
-fn expect(world: &mut World<'_>, ready: &[u8], may_stop: &[u8]) -> Lived {
+fn expect(world: &mut World<'_>, ready: &[u8], may_stop: &[u8]) -> RunResult {
     for (probe, expected) in [("/readyz", ready), ("/stopz", may_stop)] {
         for node in world.members() {
-            let agrees = world.agrees(node, probe, SECOND / 10)?;
+            let agrees = world.probe_succeeds_within(node, probe, SECOND / 10)?;
             if agrees != expected.contains(&node.0) {
                 return Err(format!("{probe} of {node} says {agrees}"));
             }
@@ -66,7 +66,7 @@ fn the_peers_of_a_faulty_node_are_ready_and_may_not_stop() {
         (FaultKind::HungDisk, &[0]),
     ] {
         with_each_leader(fault, |world, _| {
-            world.without(FAULTY, fault, |world| {
+            world.with_node_away(FAULTY, fault, |world| {
                 // A hung disk is noticed only by a write.
                 world
                     .ask(async |client| put(&client, Partition(5), 1).await)?
@@ -76,7 +76,7 @@ fn the_peers_of_a_faulty_node_are_ready_and_may_not_stop() {
             })?;
             if fault == FaultKind::HungDisk {
                 // Restart the node, since a simulated write that hangs never returns.
-                world.without(FAULTY, FaultKind::Kill, |_| Ok(()))?;
+                world.with_node_away(FAULTY, FaultKind::Kill, |_| Ok(()))?;
             }
             world.converge()?;
             expect(world, &[0, 1, 2], &[0, 1, 2])
@@ -90,7 +90,7 @@ fn the_peers_of_a_node_that_loses_packets_may_not_stop() {
         world.bad_link = Some(BadLink::Lossy(0));
         world.wait(NOTICED_WITHIN)?;
         for peer in [1, 2].map(NodeId) {
-            assert!(!world.agrees(peer, "/stopz", SECOND)?, "{peer}");
+            assert!(!world.probe_succeeds_within(peer, "/stopz", SECOND)?, "{peer}");
         }
         Ok(())
     });
@@ -131,9 +131,12 @@ fn an_end_of_a_cut_link_may_not_stop_if_the_other_end_is_faulty() {
     for fault in [FaultKind::Pause, FaultKind::FullDisk] {
         with_each_leader(fault, |world, _| {
             world.bad_link = Some(BadLink::Cut(0, 1));
-            world.without(FAULTY, fault, |world| {
+            world.with_node_away(FAULTY, fault, |world| {
                 world.wait(SECOND / 2)?;
-                assert!(!world.agrees(NodeId(1), "/stopz", 3 * SECOND)?, "{fault}");
+                assert!(
+                    !world.probe_succeeds_within(NodeId(1), "/stopz", 3 * SECOND)?,
+                    "{fault}"
+                );
                 Ok(())
             })
         });
@@ -146,11 +149,17 @@ fn a_node_that_returns_far_behind_is_ready_when_it_has_caught_up() {
     for absence in ABSENCES.into_iter().chain([FaultKind::FullDisk]) {
         with_each_leader(absence, |world, _| {
             world.fall_behind(FAULTY, partition, absence)?;
-            if world.agrees(FAULTY, "/readyz", 3 * SECOND)? {
+            if world.probe_succeeds_within(FAULTY, "/readyz", 3 * SECOND)? {
                 return Err("n0 is ready too early".into());
             }
-            assert!(!world.agrees(NodeId(1), "/stopz", SECOND / 10)?, "{absence}");
-            assert!(world.agrees(FAULTY, "/readyz", 30 * SECOND)?, "{absence}");
+            assert!(
+                !world.probe_succeeds_within(NodeId(1), "/stopz", SECOND / 10)?,
+                "{absence}"
+            );
+            assert!(
+                world.probe_succeeds_within(FAULTY, "/readyz", 30 * SECOND)?,
+                "{absence}"
+            );
             world.restart_under_load(NodeId(1), partition)
         });
     }
