@@ -17,7 +17,7 @@ use katakv_platform::tcp::WriteHalf;
 use katakv_platform::{DiskWork, Mechanism};
 use katakv_storage::disk;
 use parking_lot::Mutex;
-use platform::Simulated;
+use platform::SimulatedPlatform;
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use std::cell::RefCell;
@@ -28,7 +28,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
-use told::Stored;
+use told::SyncedMetadata;
 use tree::MemoryVersion;
 use turmoil_fs::shim::std::fs;
 use turmoil_fs::{Fs, FsContext};
@@ -66,7 +66,7 @@ pub(super) struct State {
     pub(super) disk: DiskFaults,
     pub(super) disk_control: Option<DiskControl>,
     pub(super) interceptor: Option<Interceptor>,
-    pub(super) stored: Stored,
+    pub(super) stored: SyncedMetadata,
     /// Whether the file system supports direct writes, which bypass the page cache.
     pub(super) has_direct_writes: bool,
     /// Whether a connection to the machine's own address succeeds. Behind a NAT without hairpinning it hangs.
@@ -87,7 +87,7 @@ thread_local! {
 }
 
 /// Calls `ask` with the state of the machine whose process is running.
-pub(super) fn current<T>(ask: impl FnOnce(&mut State) -> T) -> T {
+pub(super) fn with_current_state<T>(ask: impl FnOnce(&mut State) -> T) -> T {
     CURRENT.with_borrow(|machine| {
         let machine = machine.as_ref().expect("a simulated process runs on a machine");
         ask(&mut machine.0.state.lock())
@@ -111,12 +111,12 @@ pub(super) fn route_to(server: SocketAddr) -> Option<SocketAddr> {
 
 /// Returns the storage engine's tables in `dir`, and creates empty ones if there are none.
 pub(super) fn tables(dir: &Path) -> tree::Shared {
-    current(|machine| Arc::clone(machine.tables.entry(dir.to_owned()).or_default()))
+    with_current_state(|machine| Arc::clone(machine.tables.entry(dir.to_owned()).or_default()))
 }
 
 /// Moves the storage engine's tables along with their renamed directory.
 pub(super) fn rename_tables(from: &Path, to: &Path) {
-    current(|machine| {
+    with_current_state(|machine| {
         for (dir, tables) in std::mem::take(&mut machine.tables) {
             let dir = match dir.strip_prefix(from) {
                 Ok(rest) => to.join(rest),
@@ -129,18 +129,18 @@ pub(super) fn rename_tables(from: &Path, to: &Path) {
 
 /// Fails if the disk refuses this write.
 pub(super) fn check_disk() -> io::Result<()> {
-    current(|machine| machine.disk.check_write(&mut machine.rng))
+    with_current_state(|machine| machine.disk.check_write(&mut machine.rng))
 }
 
 /// Fails if the power has failed before this change of the disk.
 pub(super) fn check_power() -> io::Result<()> {
-    current(|machine| machine.disk.check_power())
+    with_current_state(|machine| machine.disk.check_power())
 }
 
 /// Fails if the power has failed, or if an error is aimed at this change of a directory.
-pub(super) fn check_change() -> io::Result<()> {
+pub(super) fn check_directory_change() -> io::Result<()> {
     check_power()?;
-    current(|machine| machine.disk.check_aim())
+    with_current_state(|machine| machine.disk.check_injected_error())
 }
 
 /// What a disk held at some time.
@@ -169,7 +169,7 @@ impl Machine {
                 disk: DiskFaults::NONE,
                 disk_control: None,
                 interceptor: None,
-                stored: Stored::default(),
+                stored: SyncedMetadata::default(),
                 has_direct_writes: seed.is_multiple_of(2),
                 reaches_itself: true,
                 has_dialed_itself: false,
@@ -188,7 +188,7 @@ impl Machine {
 
     /// Translates the public `port` to the port on which the machine's current process really listens.
     pub(super) fn port(&self, port: u16) -> u16 {
-        port::own(port, self.0.state.lock().processes)
+        port::process_port(port, self.0.state.lock().processes)
     }
 
     /// Sets the machine's clock, as the time since the Unix epoch.
@@ -315,7 +315,7 @@ impl Machine {
         state.files = empty_disk(state.rng.random());
         state.files.set_now(state.unix_time);
         state.page_cache = PageCache::default();
-        state.stored = Stored::default();
+        state.stored = SyncedMetadata::default();
         state.tables.clear();
         state.removed.clear();
     }
@@ -409,7 +409,7 @@ impl Machine {
         let _files = files.enter();
         turmoil_net::set_current(self.0.host);
         let before = CURRENT.replace(Some(self.clone()));
-        let done = katakv_platform::enter(&Simulated, || disk::enter(&Simulated, work));
+        let done = katakv_platform::enter(&SimulatedPlatform, || disk::enter(&SimulatedPlatform, work));
         CURRENT.set(before);
         done
     }

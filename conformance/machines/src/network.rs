@@ -39,7 +39,7 @@ pub struct Network {
     last_arrival: BTreeMap<(IpAddr, IpAddr), Duration>,
     /// The connections that stall or trickle, and when their last packet arrives.
     held: BTreeMap<Connection, Duration>,
-    received: Received,
+    received: NextSequenceNumbers,
     /// The connections that were opened since a firewall lost its state. The firewall drops the packets of
     /// all other connections. `None` if that has not happened.
     tracked: Option<BTreeSet<Connection>>,
@@ -74,7 +74,7 @@ impl Network {
             sent: 0,
             last_arrival: BTreeMap::new(),
             held: BTreeMap::new(),
-            received: Received::default(),
+            received: NextSequenceNumbers::default(),
             tracked: None,
             behind_firewall: None,
         };
@@ -112,21 +112,22 @@ impl Network {
         let own = connection(&packet);
         let held_until = self.held.get(&own).copied();
         if let Transport::Tcp(segment) = &mut packet.payload {
-            segment.src_port = port::public(segment.src_port);
+            segment.src_port = port::public_port(segment.src_port);
         }
         let last = self.last_arrival.entry((packet.src, packet.dst)).or_default();
         let mut arrives = held_until.unwrap_or(now.max(*last));
         match (fate, held_until) {
             (Fate::Lost, _) => return,
             (Fate::Resets, _) => {
-                if let Some(answer) = reset(&mut packet) {
+                if let Some(answer) = turn_into_reset(&mut packet) {
                     self.deliver_at(now, answer);
                 }
             }
             // The simulated TCP has a fixed retransmission timeout, so a queued acknowledgement would make it repeat bytes.
             (Fate::Trickles { .. }, _) if only_acknowledges(&packet) => arrives = now,
             (Fate::Trickles { bytes_per_second }, _) => {
-                let takes = |packet: &Packet| Duration::from_secs(bytes(packet) as u64) / bytes_per_second;
+                let takes =
+                    |packet: &Packet| Duration::from_secs(payload_bytes(packet) as u64) / bytes_per_second;
                 while let Some(part) = split_off(&mut packet, TRICKLE_BYTES) {
                     arrives += takes(&part);
                     self.deliver_at(arrives, part);
@@ -136,7 +137,7 @@ impl Network {
             }
             (_, Some(_)) => {}
             (Fate::Stalls { share, until }, None) => {
-                let early = (bytes(&packet) as f64 * share) as usize;
+                let early = (payload_bytes(&packet) as f64 * share) as usize;
                 if let Some(part) = split_off(&mut packet, early) {
                     self.deliver_at(arrives, part);
                 }
@@ -192,9 +193,9 @@ impl Network {
 
 /// For each connection, the sequence number of the next byte that its receiver expects.
 #[derive(Default)]
-struct Received(BTreeMap<Connection, u32>);
+struct NextSequenceNumbers(BTreeMap<Connection, u32>);
 
-impl Received {
+impl NextSequenceNumbers {
     /// Records that `packet` arrives. If it has both retransmitted and new bytes, the retransmitted ones are
     /// split off. Real TCP accepts the new bytes of such a packet. The simulated TCP would drop them, and so
     /// lose data on a link that is only slow.
@@ -207,7 +208,7 @@ impl Received {
         let expected = self.0.entry(connection(packet)).or_insert(after_syn);
         // After a gap the difference wraps around, and no byte counts as new.
         let repeated = expected.wrapping_sub(segment.seq) as usize;
-        let new = bytes(packet).saturating_sub(repeated);
+        let new = payload_bytes(packet).saturating_sub(repeated);
         *expected = expected.wrapping_add(new as u32);
         split_off(packet, repeated)
     }
@@ -227,14 +228,14 @@ fn connection(packet: &Packet) -> Connection {
 /// The machine that has accepted the connection of `packet`.
 fn server(packet: &Packet) -> IpAddr {
     let (sender, receiver, sender_port, _) = connection(packet);
-    if sender_port < port::CLIENT_PORTS {
+    if sender_port < port::CLIENT_PORTS_START {
         sender
     } else {
         receiver
     }
 }
 
-fn bytes(packet: &Packet) -> usize {
+fn payload_bytes(packet: &Packet) -> usize {
     match &packet.payload {
         Transport::Tcp(segment) => segment.payload.len(),
         Transport::Udp(datagram) => datagram.payload.len(),
@@ -247,7 +248,7 @@ fn only_acknowledges(packet: &Packet) -> bool {
 }
 
 /// Turns a packet with data into a reset, and returns the reset for its sender.
-fn reset(packet: &mut Packet) -> Option<Packet> {
+fn turn_into_reset(packet: &mut Packet) -> Option<Packet> {
     let segment = match &mut packet.payload {
         Transport::Tcp(segment) if !segment.payload.is_empty() => segment,
         _ => return None,
@@ -266,7 +267,7 @@ fn reset(packet: &mut Packet) -> Option<Packet> {
 
 /// Splits the `first` bytes off `packet`, as a packet of their own. `None` if either part would be empty.
 fn split_off(packet: &mut Packet, first: usize) -> Option<Packet> {
-    if !(1..bytes(packet)).contains(&first) {
+    if !(1..payload_bytes(packet)).contains(&first) {
         return None;
     }
     let mut part = packet.clone();
@@ -304,7 +305,7 @@ mod tests {
 
     #[test]
     fn only_a_packet_with_both_repeated_and_new_bytes_is_split() {
-        let mut received = Received::default();
+        let mut received = NextSequenceNumbers::default();
         for (case, seq, length, expected) in [
             ("SYN", u32::MAX, 0, (None, 0)),
             ("in order", 0, 10, (None, 10)),
@@ -315,7 +316,11 @@ mod tests {
         ] {
             let mut rest = packet(seq, length);
             let repeated = received.split_off_repeated(&mut rest);
-            assert_eq!((repeated.as_ref().map(bytes), bytes(&rest)), expected, "{case}");
+            assert_eq!(
+                (repeated.as_ref().map(payload_bytes), payload_bytes(&rest)),
+                expected,
+                "{case}"
+            );
         }
     }
 }

@@ -2,27 +2,27 @@
 
 use super::*;
 
-fn look<T>(ask: impl FnOnce(&Files) -> T) -> T {
+fn read_disk<T>(ask: impl FnOnce(&Files) -> T) -> T {
     HISTORY.with_borrow(|history| ask(history.last().expect("`Files::run` is under way")))
 }
 
-fn change<T>(operation: impl FnOnce(&mut Files) -> io::Result<T>) -> io::Result<T> {
-    let mut next = look(Files::clone);
+fn change_disk<T>(operation: impl FnOnce(&mut Files) -> io::Result<T>) -> io::Result<T> {
+    let mut next = read_disk(Files::clone);
     let done = operation(&mut next)?;
     HISTORY.with_borrow_mut(|history| history.push(next));
     Ok(done)
 }
 
-pub(super) struct Branching;
+pub(super) struct BranchingPlatform;
 
-impl Disk for Branching {
+impl Disk for BranchingPlatform {
     fn open(&self, path: &Path, mode: Mode) -> io::Result<Box<dyn disk::File>> {
         let number = match mode {
-            Mode::Read | Mode::Write => look(|files| files.find(path))?,
-            Mode::CreateNew => change(|files| files.create(path, false))?,
-            Mode::Create => change(|files| {
+            Mode::Read | Mode::Write => read_disk(|files| files.find(path))?,
+            Mode::CreateNew => change_disk(|files| files.create(path, false))?,
+            Mode::Create => change_disk(|files| {
                 let number = files.find(path).or_else(|_| files.create(path, false))?;
-                files.seen(number).content = Content::default();
+                files.visible_inode(number).content = Content::default();
                 Ok(number)
             })?,
         };
@@ -30,7 +30,7 @@ impl Disk for Branching {
     }
 
     fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
-        look(|files| Ok(files.inodes[files.find(path)?][SEEN].content.bytes.to_vec()))
+        read_disk(|files| Ok(files.inodes[files.find(path)?][VISIBLE].content.bytes.to_vec()))
     }
 
     fn write(&self, path: &Path, content: &[u8]) -> io::Result<()> {
@@ -38,7 +38,7 @@ impl Disk for Branching {
     }
 
     fn exists(&self, path: &Path) -> io::Result<bool> {
-        Ok(look(|files| files.find(path).is_ok()))
+        Ok(read_disk(|files| files.find(path).is_ok()))
     }
 
     fn metadata(&self, path: &Path) -> io::Result<Metadata> {
@@ -46,11 +46,11 @@ impl Disk for Branching {
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        change(|files| files.unlink(from).and_then(|number| files.link(to, number)))
+        change_disk(|files| files.unlink(from).and_then(|number| files.link(to, number)))
     }
 
     fn remove_file(&self, path: &Path) -> io::Result<()> {
-        change(|files| files.unlink(path).map(drop))
+        change_disk(|files| files.unlink(path).map(drop))
     }
 
     fn remove_dir(&self, path: &Path) -> io::Result<()> {
@@ -68,16 +68,16 @@ impl Disk for Branching {
     }
 
     fn list(&self, dir: &Path) -> io::Result<Vec<PathBuf>> {
-        let entries = look(|files| {
+        let entries = read_disk(|files| {
             files
                 .find(dir)
-                .map(|dir| Arc::clone(&files.inodes[dir][SEEN].entries))
+                .map(|dir| Arc::clone(&files.inodes[dir][VISIBLE].entries))
         })?;
         Ok(entries.keys().map(|name| dir.join(name)).collect())
     }
 
     fn create_private_directory(&self, path: &Path) -> io::Result<()> {
-        change(|files| files.create(path, true).map(drop))
+        change_disk(|files| files.create(path, true).map(drop))
     }
 
     fn sync(&self, path: &Path) -> io::Result<()> {
@@ -105,8 +105,8 @@ impl Disk for Branching {
             self.open(&path, Mode::CreateNew)?;
             self.sync(dir)?;
         }
-        let number = look(|files| files.find(&path))?;
-        let rows = look(|files| files.inodes[number][SEEN].content.rows.clone());
+        let number = read_disk(|files| files.find(&path))?;
+        let rows = read_disk(|files| files.inodes[number][VISIBLE].content.rows.clone());
         let tree = MemoryTree(Arc::new(Mutex::new(rows)));
         Ok(Box::new(Tables { number, tree }))
     }
@@ -125,8 +125,8 @@ struct File {
 impl disk::File for File {
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
         let range = offset as usize..offset as usize + bytes.len();
-        change(|files| {
-            let content = &mut files.seen(self.number).content;
+        change_disk(|files| {
+            let content = &mut files.visible_inode(self.number).content;
             let mut all = content.bytes.to_vec();
             all.resize(all.len().max(range.end), 0);
             all[range].copy_from_slice(bytes);
@@ -136,7 +136,7 @@ impl disk::File for File {
     }
 
     fn sync_all(&self) -> io::Result<()> {
-        change(|files| {
+        change_disk(|files| {
             files.sync(self.number);
             Ok(())
         })
@@ -147,8 +147,8 @@ impl disk::File for File {
     }
 
     fn metadata(&self) -> io::Result<Metadata> {
-        look(|files| {
-            let inode = &files.inodes[self.number][SEEN];
+        read_disk(|files| {
+            let inode = &files.inodes[self.number][VISIBLE];
             let born = (files.birth_times != BirthTimes::Unknown).then_some(inode.born);
             let seconds = |born| if inode.has_lost_birth { 0 } else { born };
             Ok(Metadata {
@@ -170,7 +170,7 @@ impl disk::File for File {
 
 impl Read for File {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let bytes = look(|files| Arc::clone(&files.inodes[self.number][SEEN].content.bytes));
+        let bytes = read_disk(|files| Arc::clone(&files.inodes[self.number][VISIBLE].content.bytes));
         let count = (&bytes[self.position..]).read(buffer)?;
         self.position += count;
         Ok(count)
@@ -204,8 +204,8 @@ impl Tree for Tables {
         self.tree.write(rows)?;
         let rows = self.tree.0.lock().clone();
         let checksum = rows.checksum();
-        change(|files| {
-            files.seen(self.number).content = Content::of(checksum.to_le_bytes().into(), rows);
+        change_disk(|files| {
+            files.visible_inode(self.number).content = Content::of(checksum.to_le_bytes().into(), rows);
             files.sync(self.number);
             Ok(())
         })

@@ -4,7 +4,7 @@
 mod calls;
 
 use super::machine::tree::{MemoryTree, MemoryVersion};
-use calls::Branching;
+use calls::BranchingPlatform;
 use katakv_storage::disk::tree::{self, Tree, Version};
 use katakv_storage::disk::{self, Disk, Lock, Metadata, Mode};
 use parking_lot::Mutex;
@@ -68,7 +68,7 @@ pub struct Files {
     pub time: u64,
 }
 
-const SEEN: usize = 0;
+const VISIBLE: usize = 0;
 const SYNCED: usize = 1;
 
 fn name(path: &Path) -> String {
@@ -78,7 +78,7 @@ fn name(path: &Path) -> String {
         .into_owned()
 }
 
-fn mix(digest: u64, value: u64) -> u64 {
+fn mix_digest(digest: u64, value: u64) -> u64 {
     (digest.rotate_left(23) ^ value)
         .wrapping_mul(0x9e37_79b9_7f4a_7c15)
         .wrapping_add(1)
@@ -98,8 +98,9 @@ impl Files {
     }
 
     fn find(&self, path: &Path) -> io::Result<usize> {
-        let child =
-            |dir: usize, name: &std::ffi::OsStr| self.inodes[dir][SEEN].entries.get(name.to_str()?).copied();
+        let child = |dir: usize, name: &std::ffi::OsStr| {
+            self.inodes[dir][VISIBLE].entries.get(name.to_str()?).copied()
+        };
         Ok(path
             .iter()
             .skip(1)
@@ -111,19 +112,19 @@ impl Files {
         self.find(path.parent().unwrap_or(path))
     }
 
-    fn seen(&mut self, number: usize) -> &mut Inode {
-        &mut Arc::make_mut(&mut self.inodes[number])[SEEN]
+    fn visible_inode(&mut self, number: usize) -> &mut Inode {
+        &mut Arc::make_mut(&mut self.inodes[number])[VISIBLE]
     }
 
     fn link(&mut self, path: &Path, number: usize) -> io::Result<()> {
         let parent = self.parent(path)?;
-        Arc::make_mut(&mut self.seen(parent).entries).insert(name(path), number);
+        Arc::make_mut(&mut self.visible_inode(parent).entries).insert(name(path), number);
         Ok(())
     }
 
     fn unlink(&mut self, path: &Path) -> io::Result<usize> {
         let parent = self.parent(path)?;
-        let removed = Arc::make_mut(&mut self.seen(parent).entries).remove(&name(path));
+        let removed = Arc::make_mut(&mut self.visible_inode(parent).entries).remove(&name(path));
         Ok(removed.ok_or(ErrorKind::NotFound)?)
     }
 
@@ -168,26 +169,26 @@ impl Files {
     pub fn digest(&self, dir: &Path) -> u64 {
         let entries = self.inodes[0].iter().map(|root| root.entries.get(&name(dir)));
         entries.fold(0, |digest, number| {
-            mix(digest, number.map_or(0, |number| self.digest_of(*number)))
+            mix_digest(digest, number.map_or(0, |number| self.inode_digest(*number)))
         })
     }
 
-    fn digest_of(&self, number: usize) -> u64 {
+    fn inode_digest(&self, number: usize) -> u64 {
         let [seen, synced] = &*self.inodes[number];
-        let mut digest = mix(seen.born, seen.has_lost_birth.into());
-        digest = mix(
-            mix(digest, seen.content.checksum.into()),
+        let mut digest = mix_digest(seen.born, seen.has_lost_birth.into());
+        digest = mix_digest(
+            mix_digest(digest, seen.content.checksum.into()),
             synced.content.checksum.into(),
         );
         let is_synced = Arc::ptr_eq(&seen.entries, &synced.entries) || seen.entries == synced.entries;
         for inode in [seen].into_iter().chain((!is_synced).then_some(synced)) {
             for (name, child) in inode.entries.iter() {
-                digest = mix(
-                    mix(digest, crc32c::crc32c(name.as_bytes()).into()),
-                    self.digest_of(*child),
+                digest = mix_digest(
+                    mix_digest(digest, crc32c::crc32c(name.as_bytes()).into()),
+                    self.inode_digest(*child),
                 );
             }
-            digest = mix(digest, 0);
+            digest = mix_digest(digest, 0);
         }
         digest
     }
@@ -197,7 +198,7 @@ impl Files {
         let mut open = Vec::from_iter(self.find(dir).map(|number| (PathBuf::new(), number)));
         let mut subtree = Vec::new();
         while let Some((path, number)) = open.pop() {
-            let inode = &self.inodes[number][SEEN];
+            let inode = &self.inodes[number][VISIBLE];
             open.extend(
                 inode
                     .entries
@@ -224,7 +225,7 @@ impl Files {
             let path = dir.join(path);
             let number = self.find(&path).or_else(|_| self.create(&path, from.is_dir));
             let number = number.expect("its parent came before");
-            let inode = self.seen(number);
+            let inode = self.visible_inode(number);
             inode.content = from.content.clone();
             if is_moved {
                 (inode.born, inode.has_lost_birth) = (from.born, from.has_lost_birth);
@@ -245,7 +246,7 @@ impl Files {
     /// Empties a file, durably.
     pub fn empty(&mut self, path: &Path) {
         let number = self.find(path).expect("it is a file");
-        self.seen(number).content = Content::default();
+        self.visible_inode(number).content = Content::default();
         self.sync(number);
     }
 
@@ -253,7 +254,7 @@ impl Files {
     /// could change the disk.
     pub fn run<T>(&mut self, work: impl FnOnce() -> T) -> (T, Vec<Files>) {
         HISTORY.set(vec![self.clone()]);
-        let done = disk::enter(&Branching, work);
+        let done = disk::enter(&BranchingPlatform, work);
         let mut history = HISTORY.take();
         *self = history.pop().expect("the last one is the present");
         (done, history)

@@ -8,7 +8,7 @@ use std::io;
 use std::time::Duration;
 
 /// The latency of an operation that hangs. It is longer than any run.
-const HANGS: Duration = Duration::from_secs(3600);
+const HANG_LATENCY: Duration = Duration::from_secs(3600);
 
 /// How a disk behaves at the moment.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -116,12 +116,12 @@ impl DiskFaults {
             DiskWork::Other => self.conditions.page_takes,
         };
         let stall = 2 * STEP * u32::from(self.aim == Aim::Reached(Injection::Stall));
-        max.map_or(HANGS, |max| {
+        max.map_or(HANG_LATENCY, |max| {
             stall + steady + max.mul_f64(rng.random::<f64>().powi(3))
         })
     }
 
-    pub(crate) fn reached(&mut self, mechanism: Mechanism) {
+    pub(crate) fn note_reached(&mut self, mechanism: Mechanism) {
         self.hides_damage &= mechanism != Mechanism::DamageReported;
         self.reads_snapshot |= mechanism == Mechanism::SnapshotRead;
         if let Aim::Waiting(aim, injection) = self.aim
@@ -156,7 +156,7 @@ impl DiskFaults {
     }
 
     /// Counts a call that changes the disk. Fails if [`Injection::Error`] is due at this call.
-    pub(crate) fn check_aim(&mut self) -> io::Result<()> {
+    pub(crate) fn check_injected_error(&mut self) -> io::Result<()> {
         match &mut self.aim {
             Aim::Reached(Injection::Error(0)) => {
                 self.aim = Aim::Injected;
@@ -171,7 +171,7 @@ impl DiskFaults {
 
     /// Fails if the disk refuses this write.
     pub(crate) fn check_write(&mut self, rng: &mut impl RngExt) -> io::Result<()> {
-        self.check_aim()?;
+        self.check_injected_error()?;
         match self.conditions.failures > 0.0 && rng.random_bool(self.conditions.failures) {
             true => Err(io::Error::other("the disk has failed")),
             false => Ok(()),

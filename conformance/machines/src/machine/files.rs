@@ -6,7 +6,7 @@
 //! When a sync fails, the operating system forgets that its sectors are not on the disk. A later sync
 //! succeeds without them, unless they were written again.
 
-use crate::machine::{check_disk, check_power, current};
+use crate::machine::{check_disk, check_power, with_current_state};
 use katakv_storage::disk::{self, Metadata, Mode};
 use rand::RngExt;
 use std::collections::BTreeMap;
@@ -145,7 +145,7 @@ impl File {
         };
         if mode != Mode::Read && file.metadata()?.len() == 0 {
             // The file may have had other content, or there may have been another one of this name.
-            current(|machine| machine.page_cache.forget(path));
+            with_current_state(|machine| machine.page_cache.forget(path));
         }
         let path = path.to_owned();
         Ok(File { file, path })
@@ -157,7 +157,7 @@ impl disk::File for File {
         if !bytes.is_empty() {
             check_power()?;
             check_disk()?;
-            current(|machine| machine.page_cache.write(&self.path, at, bytes));
+            with_current_state(|machine| machine.page_cache.write(&self.path, at, bytes));
         }
         Ok(())
     }
@@ -165,7 +165,7 @@ impl disk::File for File {
     fn sync_all(&self) -> io::Result<()> {
         check_power()?;
         let checked = check_disk();
-        current(|machine| machine.page_cache.sync(&self.path, checked.is_ok()));
+        with_current_state(|machine| machine.page_cache.sync(&self.path, checked.is_ok()));
         checked?;
         self.file.sync_all()
     }
@@ -181,7 +181,7 @@ impl disk::File for File {
     /// Allows direct writes on machines that have them. They need no separate simulation, because the disk's
     /// own cache loses them just as the page cache would.
     fn bypass_page_cache(&self, block_bytes: u64) -> bool {
-        block_bytes.is_multiple_of(SECTOR_BYTES) && current(|machine| machine.has_direct_writes)
+        block_bytes.is_multiple_of(SECTOR_BYTES) && with_current_state(|machine| machine.has_direct_writes)
     }
 }
 

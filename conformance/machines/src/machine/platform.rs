@@ -6,7 +6,7 @@ use super::port::{Listener, Stream};
 use super::told;
 use super::tree::MemoryTree;
 use crate::DATA;
-use crate::machine::{self, check_change, current};
+use crate::machine::{self, check_directory_change, with_current_state};
 use katakv_platform::tcp::{BoxFuture, TcpListener, TcpStream};
 use katakv_platform::{DiskWork, Mechanism, Platform, Sizes};
 use katakv_storage::disk::tree::Tree;
@@ -40,15 +40,15 @@ const SIZES: Sizes = Sizes {
 
 const PREALLOCATED_BYTES_MAX: u64 = 16 << 10;
 
-pub(crate) struct Simulated;
+pub(crate) struct SimulatedPlatform;
 
-impl Platform for Simulated {
+impl Platform for SimulatedPlatform {
     fn with_rng(&self, draw: &mut dyn FnMut(&mut dyn Rng)) {
-        current(|machine| draw(&mut machine.rng));
+        with_current_state(|machine| draw(&mut machine.rng));
     }
 
     fn unix_time(&self) -> Duration {
-        current(|machine| machine.unix_time)
+        with_current_state(|machine| machine.unix_time)
     }
 
     fn connect(&self, address: SocketAddr) -> BoxFuture<'static, io::Result<Box<dyn TcpStream>>> {
@@ -67,48 +67,50 @@ impl Platform for Simulated {
     }
 
     fn disk_latency(&self, work: DiskWork) -> Option<Duration> {
-        current(|machine| {
+        with_current_state(|machine| {
             let is_random = machine.disk_control.is_none();
             is_random.then(|| machine.disk.latency(work, &mut machine.rng))
         })
     }
 
     fn poll_disk(&self, work: DiskWork, context: &Context<'_>) -> Poll<()> {
-        current(|machine| match &machine.disk_control {
+        with_current_state(|machine| match &machine.disk_control {
             Some(control) => control(work, context),
             None => Poll::Ready(()),
         })
     }
 
     fn output_blocks(&self) -> bool {
-        current(|machine| machine.disk.conditions.output_blocks)
+        with_current_state(|machine| machine.disk.conditions.output_blocks)
     }
 
     fn writes_output(&self) {
-        current(|machine| machine.disk.has_waited_for_output |= machine.disk.conditions.output_blocks);
+        with_current_state(|machine| {
+            machine.disk.has_waited_for_output |= machine.disk.conditions.output_blocks
+        });
     }
 
     fn reached(&self, mechanism: Mechanism) {
-        current(|machine| {
+        with_current_state(|machine| {
             machine.reached.insert(mechanism);
             machine.reached_lately.insert(mechanism);
-            machine.disk.reached(mechanism);
+            machine.disk.note_reached(mechanism);
         });
     }
 
     fn watch_budget(&self, name: &'static str, taken: Box<dyn Fn() -> usize + Send>) {
-        current(|machine| machine.budgets.insert(name, taken));
+        with_current_state(|machine| machine.budgets.insert(name, taken));
     }
 
     fn sizes(&self) -> &'static Sizes {
-        if current(|machine| machine.has_real_transfer_timeout) {
+        if with_current_state(|machine| machine.has_real_transfer_timeout) {
             return &Sizes {
                 transfer_page_timeout: Sizes::REAL.transfer_page_timeout,
                 ..SIZES
             };
         }
         // A `DiskControl` reads the event log while the node writes it, so events must not be buffered.
-        if current(|machine| machine.disk_control.is_some()) {
+        if with_current_state(|machine| machine.disk_control.is_some()) {
             return &Sizes {
                 events_unwritten_max: Duration::ZERO,
                 ..SIZES
@@ -119,13 +121,13 @@ impl Platform for Simulated {
 }
 
 /// Adapts the simulated file system, which lacks a few functions and returns different errors from others.
-impl Disk for Simulated {
+impl Disk for SimulatedPlatform {
     fn open(&self, path: &Path, mode: Mode) -> io::Result<Box<dyn disk::File>> {
         // The simulated file system confuses two files of the same name until their directory is synced.
         // Syncing it here is realistic, because a real file system may do so at any time.
-        if mode != Mode::Read && current(|machine| machine.vacated.contains(path)) {
+        if mode != Mode::Read && with_current_state(|machine| machine.vacated.contains(path)) {
             sync_directory(path.parent().unwrap_or(path))?;
-            current(|machine| machine.vacated.remove(path));
+            with_current_state(|machine| machine.vacated.remove(path));
         }
         Ok(Box::new(File::open(path, mode)?))
     }
@@ -135,7 +137,7 @@ impl Disk for Simulated {
     }
 
     fn write(&self, path: &Path, content: &[u8]) -> io::Result<()> {
-        check_change()?;
+        check_directory_change()?;
         fs::write(path, content)
     }
 
@@ -148,11 +150,11 @@ impl Disk for Simulated {
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        check_change()?;
+        check_directory_change()?;
         machine::rename_tables(from, to);
         if !fs::metadata(from)?.is_dir() {
             fs::rename(from, to)?;
-            current(|machine| {
+            with_current_state(|machine| {
                 machine.page_cache.rename(from, to);
                 machine.vacated.insert(from.to_owned());
             });
@@ -169,9 +171,9 @@ impl Disk for Simulated {
     }
 
     fn remove_file(&self, path: &Path) -> io::Result<()> {
-        check_change()?;
-        current(|machine| machine.vacated.insert(path.to_owned()));
-        current(|machine| machine.removed.insert(path.to_owned()));
+        check_directory_change()?;
+        with_current_state(|machine| machine.vacated.insert(path.to_owned()));
+        with_current_state(|machine| machine.removed.insert(path.to_owned()));
         fs::remove_file(path)
     }
 
@@ -196,18 +198,18 @@ impl Disk for Simulated {
 
     fn sync(&self, path: &Path) -> io::Result<()> {
         match fs::metadata(path)?.is_dir() {
-            true => check_change().and_then(|()| sync_directory(path)),
+            true => check_directory_change().and_then(|()| sync_directory(path)),
             false => self.open(path, Mode::Read)?.sync_all(),
         }
     }
 
     fn lock(&self, dir: &Path) -> io::Result<Option<Lock>> {
-        let is_free = current(|machine| machine.locks.insert(dir.to_owned()));
+        let is_free = with_current_state(|machine| machine.locks.insert(dir.to_owned()));
         Ok(is_free.then(|| Box::new(LockedDirectory(dir.to_owned())) as _))
     }
 
     fn free_bytes(&self, _: &Path) -> io::Result<u64> {
-        Ok(current(|machine| machine.disk.conditions.free_bytes))
+        Ok(with_current_state(|machine| machine.disk.conditions.free_bytes))
     }
 
     /// Limits preallocation to save memory. A simulated file grows on demand.
@@ -242,7 +244,7 @@ impl Disk for Simulated {
 
     /// Fails whenever any read could fail, because verifying the one table reads every block.
     fn verify_table(&self, _: &TableFile) -> io::Result<Option<Mismatch>> {
-        current(|machine| {
+        with_current_state(|machine| {
             let conditions = machine.disk.conditions;
             let is_damaged = conditions.has_cold_damage || conditions.damage > 0.0;
             machine.disk.read(is_damaged, &mut machine.rng).map(|()| None)
@@ -251,7 +253,7 @@ impl Disk for Simulated {
 }
 
 fn sync_directory(dir: &Path) -> io::Result<()> {
-    current(|machine| machine.removed.retain(|file| file.parent() != Some(dir)));
+    with_current_state(|machine| machine.removed.retain(|file| file.parent() != Some(dir)));
     fs::sync_dir(dir)?;
     if dir == Path::new(DATA) {
         told::note_sync(dir);
@@ -263,6 +265,6 @@ struct LockedDirectory(PathBuf);
 
 impl Drop for LockedDirectory {
     fn drop(&mut self) {
-        current(|machine| machine.locks.remove(&self.0));
+        with_current_state(|machine| machine.locks.remove(&self.0));
     }
 }

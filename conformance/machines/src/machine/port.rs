@@ -4,31 +4,31 @@
 //! the next process, but the simulated network does not. So each process of a machine listens on its own
 //! ports, and the network readdresses packets. The connections of an earlier process then get no answer.
 
-use super::told::Tap;
-use crate::machine::current;
+use super::told::FrameChecker;
+use crate::machine::with_current_state;
 use katakv_platform::tcp::{BoxFuture, Duplex, ReadHalf, TcpListener, TcpStream, WriteHalf};
 use std::io;
 use std::net::SocketAddr;
 use turmoil_net::shim::tokio::net;
 
 /// The public ports of servers are below this number.
-const SERVER_PORTS: u16 = 10;
+const SERVER_PORTS_END: u16 = 10;
 /// The lowest port of a client.
-pub(crate) const CLIENT_PORTS: u16 = 49_152;
+pub(crate) const CLIENT_PORTS_START: u16 = 49_152;
 
 /// Translates the public `port` to the port on which the machine's process `number` really listens.
-pub(crate) fn own(port: u16, number: u16) -> u16 {
-    let ranges = CLIENT_PORTS / SERVER_PORTS - 1;
-    match port < SERVER_PORTS {
-        true => port + SERVER_PORTS * (1 + number % ranges),
+pub(crate) fn process_port(port: u16, number: u16) -> u16 {
+    let ranges = CLIENT_PORTS_START / SERVER_PORTS_END - 1;
+    match port < SERVER_PORTS_END {
+        true => port + SERVER_PORTS_END * (1 + number % ranges),
         false => port,
     }
 }
 
 /// Translates a process's own `port` to the public port that other machines use.
-pub(crate) fn public(port: u16) -> u16 {
-    match port < CLIENT_PORTS {
-        true => port % SERVER_PORTS,
+pub(crate) fn public_port(port: u16) -> u16 {
+    match port < CLIENT_PORTS_START {
+        true => port % SERVER_PORTS_END,
         false => port,
     }
 }
@@ -38,7 +38,9 @@ pub(crate) struct Listener(net::TcpListener);
 
 impl Listener {
     pub(crate) async fn bind(mut address: SocketAddr) -> io::Result<Listener> {
-        address.set_port(current(|machine| own(address.port(), machine.processes)));
+        address.set_port(with_current_state(|machine| {
+            process_port(address.port(), machine.processes)
+        }));
         net::TcpListener::bind(address).await.map(Listener)
     }
 }
@@ -61,7 +63,7 @@ impl TcpListener for Listener {
 
     fn local_addr(&self) -> io::Result<SocketAddr> {
         let mut address = self.0.local_addr()?;
-        address.set_port(public(address.port()));
+        address.set_port(public_port(address.port()));
         Ok(address)
     }
 }
@@ -82,13 +84,13 @@ impl TcpStream for Stream {
         let addresses = (self.0.local_addr(), self.0.peer_addr());
         let (reader, writer) = self.0.into_split();
         let mut writer: WriteHalf = Box::new(writer);
-        if let Some(intercept) = current(|machine| machine.interceptor.clone())
+        if let Some(intercept) = with_current_state(|machine| machine.interceptor.clone())
             && let (Ok(mut local), Ok(remote)) = addresses
         {
-            local.set_port(public(local.port()));
+            local.set_port(public_port(local.port()));
             writer = intercept(writer, local, remote);
         }
-        (Box::new(reader), Box::new(Tap::new(writer)))
+        (Box::new(reader), Box::new(FrameChecker::new(writer)))
     }
 
     fn into_duplex(self: Box<Self>) -> Box<dyn Duplex> {

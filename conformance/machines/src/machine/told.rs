@@ -5,7 +5,7 @@
 //! To check this, each sync of the data directory records what the bootstrap and version files hold, and each
 //! connection to a peer is decoded as that peer would decode it.
 
-use crate::machine::current;
+use crate::machine::with_current_state;
 use katakv_codec::decode;
 use katakv_node::driver::{bootstrap_file, version_file};
 use katakv_platform::tcp::WriteHalf;
@@ -22,7 +22,7 @@ use turmoil_fs::FsContext;
 
 /// What the bootstrap and version files of a disk have held durably.
 #[derive(Default)]
-pub(crate) struct Stored {
+pub(crate) struct SyncedMetadata {
     /// Every origin that was synced. Earlier ones count too, because an introduction may wait in a queue
     /// while the next origin is written.
     origins: Vec<Origin>,
@@ -34,7 +34,7 @@ pub(crate) struct Stored {
     pub(crate) has_told_news: bool,
 }
 
-impl Stored {
+impl SyncedMetadata {
     fn check_origin(&mut self, told: &Origin) {
         self.has_told_news |= self.last_told.replace(told.clone()).as_ref() != Some(told);
         // The file has the form of version 14 until the directory takes part in a bootstrap.
@@ -66,7 +66,7 @@ pub(crate) fn note_sync(dir: &Path) {
     let origin = bootstrap_file::read(dir).ok().flatten();
     let upgrade = version_file::read(dir).ok();
     FsContext::current(|context| context.fs.io_error_probability = failures);
-    current(|machine| {
+    with_current_state(|machine| {
         let stored = &mut machine.stored;
         let origin = origin.filter(|origin| !stored.origins.contains(origin));
         stored.origins.extend(origin);
@@ -76,7 +76,7 @@ pub(crate) fn note_sync(dir: &Path) {
 
 /// How far the handshake of a connection has progressed.
 #[derive(Clone, Copy)]
-enum Stage {
+enum HandshakeStage {
     Opened,
     /// The sender has said that it uses this version.
     Greeted(WireVersion),
@@ -86,18 +86,18 @@ enum Stage {
 }
 
 /// The writing half of a connection. It checks the frames that pass through it.
-pub(crate) struct Tap {
+pub(crate) struct FrameChecker {
     writer: WriteHalf,
-    stage: Stage,
+    stage: HandshakeStage,
     /// The beginning of the next frame.
     unread: Vec<u8>,
 }
 
-impl Tap {
-    pub(crate) fn new(writer: WriteHalf) -> Tap {
-        Tap {
+impl FrameChecker {
+    pub(crate) fn new(writer: WriteHalf) -> FrameChecker {
+        FrameChecker {
             writer,
-            stage: Stage::Opened,
+            stage: HandshakeStage::Opened,
             unread: Vec::new(),
         }
     }
@@ -108,13 +108,14 @@ impl Tap {
         while let Some((length, after)) = rest.split_first_chunk() {
             let length = u32::from_le_bytes(*length) as usize;
             if !(1..=frame::FRAME_BYTES_MAX).contains(&length) {
-                self.stage = Stage::Other;
+                self.stage = HandshakeStage::Other;
                 return;
             }
             let Some((frame, after)) = after.split_at_checked(length) else {
                 break;
             };
-            self.stage = read_frame(self.stage, WireVersion(frame[0]), &frame[1..]).unwrap_or(Stage::Other);
+            self.stage =
+                read_frame(self.stage, WireVersion(frame[0]), &frame[1..]).unwrap_or(HandshakeStage::Other);
             rest = after;
         }
         self.unread = rest.to_vec();
@@ -122,35 +123,35 @@ impl Tap {
 }
 
 /// Checks one frame, and returns the next stage. `None` if the connection goes to no peer.
-fn read_frame(stage: Stage, version: WireVersion, value: &[u8]) -> Option<Stage> {
+fn read_frame(stage: HandshakeStage, version: WireVersion, value: &[u8]) -> Option<HandshakeStage> {
     let introduction: Introduction = match (stage, version) {
-        (Stage::Opened, UPGRADES) => {
+        (HandshakeStage::Opened, UPGRADES) => {
             let greeting: Greeting = decode(value).ok()?;
-            return Some(Stage::Greeted(greeting.speaks.oldest));
+            return Some(HandshakeStage::Greeted(greeting.speaks.oldest));
         }
-        (Stage::Greeted(uses), FIRST) if matches!(decode(value), Ok(Hello::Peer { .. })) => {
-            current(|machine| machine.stored.check_version(uses));
-            return Some(Stage::ToPeer);
+        (HandshakeStage::Greeted(uses), FIRST) if matches!(decode(value), Ok(Hello::Peer { .. })) => {
+            with_current_state(|machine| machine.stored.check_version(uses));
+            return Some(HandshakeStage::ToPeer);
         }
-        (Stage::ToPeer, BOOTSTRAPS) => match decode(value).expect("version 15 has only news") {
+        (HandshakeStage::ToPeer, BOOTSTRAPS) => match decode(value).expect("version 15 has only news") {
             PeerNews::Introduction(introduction) => introduction,
             PeerNews::Starts(_) => return Some(stage),
         },
-        (Stage::ToPeer, _) => return Some(stage),
+        (HandshakeStage::ToPeer, _) => return Some(stage),
         _ => return None,
     };
-    current(|machine| machine.stored.check_origin(&introduction.origin));
+    with_current_state(|machine| machine.stored.check_origin(&introduction.origin));
     Some(stage)
 }
 
-impl AsyncWrite for Tap {
+impl AsyncWrite for FrameChecker {
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
         let written = ready!(Pin::new(&mut self.writer).poll_write(context, bytes))?;
-        if !matches!(self.stage, Stage::Other) {
+        if !matches!(self.stage, HandshakeStage::Other) {
             self.unread.extend(&bytes[..written]);
             self.read_frames();
         }

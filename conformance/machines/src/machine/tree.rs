@@ -72,13 +72,14 @@ impl MemoryVersion {
 
 impl Version for MemoryVersion {
     fn get(&self, key: &[u8]) -> io::Result<Option<Slice>> {
-        machine::current(|machine| machine.disk.check_block(false, &mut machine.rng))?;
+        machine::with_current_state(|machine| machine.disk.check_block(false, &mut machine.rng))?;
         Ok(self.0.get(key).cloned())
     }
 
     /// Looks up the rows lazily, so that a reader that needs only a few is quick.
     fn range(&self, from: Bound<Vec<u8>>, end: Vec<u8>) -> Rows {
-        if let Err(damage) = machine::current(|machine| machine.disk.check_read(&mut machine.rng)) {
+        if let Err(damage) = machine::with_current_state(|machine| machine.disk.check_read(&mut machine.rng))
+        {
             return Box::new(iter::once(Err(damage)));
         }
         let rows = Arc::clone(&self.0);
