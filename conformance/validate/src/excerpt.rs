@@ -34,7 +34,7 @@ impl Place {
         Place { file, event }
     }
 
-    fn is(&self, file: &Path, event: usize) -> bool {
+    fn points_to(&self, file: &Path, event: usize) -> bool {
         self.event == event && {
             let name = Place::of(file, event).file;
             self.file.is_empty() || name == self.file || name.starts_with(&format!("{}-", self.file))
@@ -77,12 +77,12 @@ pub fn partition(text: &str) -> Result<Partition, String> {
 }
 
 /// How many steps after a request are searched for its answer.
-const ANSWERED_WITHIN: usize = 32;
+const ANSWER_SEARCH_STEPS: usize = 32;
 
 /// Whether the input is a request for `key`, or replicates a change of it.
-fn names(input: &Input, key: &str) -> bool {
+fn mentions_key(input: &Input, key: &str) -> bool {
     match input {
-        Input::Requests(requests) => requests.iter().any(|request| is_for(request, key)),
+        Input::Requests(requests) => requests.iter().any(|request| is_request_for_key(request, key)),
         Input::Receive {
             message: Message::Append { entries, .. },
             ..
@@ -94,12 +94,12 @@ fn names(input: &Input, key: &str) -> bool {
     }
 }
 
-fn is_for(request: &Request, key: &str) -> bool {
+fn is_request_for_key(request: &Request, key: &str) -> bool {
     request.body.keys().any(|named| named[..] == *key.as_bytes())
 }
 
 /// Keeps the steps that name `key` and are not refused, those that answer them, and those in which a node starts or begins to lead.
-fn keep_story_of(key: &str, steps: &mut Vec<RecordedStep>) {
+fn retain_steps_for_key(key: &str, steps: &mut Vec<RecordedStep>) {
     let mut asked = BTreeSet::new();
     steps.retain(|step| {
         let (Some(input), Some(before)) = (&step.input, &step.before) else {
@@ -109,7 +109,7 @@ fn keep_story_of(key: &str, steps: &mut Vec<RecordedStep>) {
             asked.extend(
                 requests
                     .iter()
-                    .filter(|request| is_for(request, key))
+                    .filter(|request| is_request_for_key(request, key))
                     .map(|request| (before.id(), request.id)),
             );
         }
@@ -120,14 +120,14 @@ fn keep_story_of(key: &str, steps: &mut Vec<RecordedStep>) {
             _ => None,
         });
         let leads = [before, &step.after].map(|node| matches!(node.role(), Role::Leader(_)));
-        answers.max().unwrap_or(names(input, key)) || leads == [false, true]
+        answers.max().unwrap_or(mentions_key(input, key)) || leads == [false, true]
     });
 }
 
 /// Observes the validation of a recording, to count and keep the steps of an excerpt. The default value looks
 /// for no event and keeps nothing.
 #[derive(Default)]
-pub(super) struct Watch {
+pub(super) struct ExcerptCollector {
     until: Option<Place>,
     /// The full position of the event `until`, once the replay has reached it.
     found: Option<Place>,
@@ -145,32 +145,40 @@ pub(super) struct Watch {
     awaited: Option<usize>,
 }
 
-impl Watch {
+impl ExcerptCollector {
     /// Notes that this event is the next one of its node. The node may still have to wait before it is
     /// replayed.
-    pub fn sees(&mut self, file: &Path, event: usize) {
-        if self.found.is_none() && self.until.as_ref().is_some_and(|until| until.is(file, event)) {
+    pub fn note_next_event(&mut self, file: &Path, event: usize) {
+        if self.found.is_none()
+            && self
+                .until
+                .as_ref()
+                .is_some_and(|until| until.points_to(file, event))
+        {
             self.found = Some(Place::of(file, event));
         }
     }
 
-    pub fn is_about(&mut self, partition: Partition) {
+    pub fn note_partition(&mut self, partition: Partition) {
         if !self.is_over && partition.0 < PARTITIONS {
             self.partition = Some(partition);
         }
     }
 
     /// Notes that all events of the file are replayed, up to and including this one.
-    pub fn has_passed(&mut self, file: &Path, event: usize) {
-        self.is_over |= self.found.as_ref().is_some_and(|found| found.is(file, event));
+    pub fn note_replayed(&mut self, file: &Path, event: usize) {
+        self.is_over |= self
+            .found
+            .as_ref()
+            .is_some_and(|found| found.points_to(file, event));
     }
 
-    /// Counts a step. Returns whether it is one to [`keep`](Watch::keep).
-    pub fn counts(&mut self, partition: Partition, input: Option<&Input>) -> bool {
+    /// Counts a step. Returns whether it is one to [`keep`](ExcerptCollector::keep).
+    pub fn count_step(&mut self, partition: Partition, input: Option<&Input>) -> bool {
         if let (Some(key), Some(input)) = (&self.key, input) {
             match (input, &mut self.awaited) {
                 _ if partition != Partition::of_key(key.as_bytes()) => return false,
-                _ if names(input, key) => self.awaited = Some(ANSWERED_WITHIN),
+                _ if mentions_key(input, key) => self.awaited = Some(ANSWER_SEARCH_STEPS),
                 (
                     Input::Receive {
                         message: Message::Vote { .. } | Message::VoteFor { .. },
@@ -225,14 +233,17 @@ pub fn excerpt(
     selection: &Selection,
     steps: usize,
 ) -> anyhow::Result<TraceSteps> {
-    let pass = |watch: &mut Watch| match validate_watched(dir, KnownFaults::default(), watch) {
+    let pass = |watch: &mut ExcerptCollector| match validate_watched(dir, KnownFaults::default(), watch) {
         Ok(_) => Ok(None),
         Err(ValidateError::Rejected(rejection)) => Ok(Some(rejection)),
         Err(error) => Err(error),
     };
-    let rejection = pass(&mut Watch::default())?;
+    let rejection = pass(&mut ExcerptCollector::default())?;
     let place_of = |rejection: &Rejection| Place::of(&rejection.file, rejection.event);
-    let is_meant = |wrong: &&Rejection| at.as_ref().is_none_or(|at| at.is(&wrong.file, wrong.event));
+    let is_meant = |wrong: &&Rejection| {
+        at.as_ref()
+            .is_none_or(|at| at.points_to(&wrong.file, wrong.event))
+    };
     let wrong = rejection.as_deref().filter(is_meant);
     let until = wrong.map(place_of).or_else(|| at.clone());
     let key = selection.key.as_deref();
@@ -243,11 +254,11 @@ pub fn excerpt(
         until.is_some() || selected.is_some(),
         "the recording is valid, so no event is wrong. Name one with --at, or choose a --key or a --partition"
     );
-    let watch = |keeps| Watch {
+    let watch = |keeps| ExcerptCollector {
         until: until.clone(),
         keeps,
         key: selection.key.clone(),
-        ..Watch::default()
+        ..ExcerptCollector::default()
     };
     let mut counted = watch(None);
     pass(&mut counted)?;
@@ -274,14 +285,14 @@ pub fn excerpt(
     let none = || format!("no step{about} has led to {end}");
     ensure!(key.is_none() || counted.awaited.is_some(), none());
     let partition = selected.or(counted.partition).with_context(none)?;
-    let candidates = key.map_or(steps, |_| steps.saturating_mul(ANSWERED_WITHIN));
+    let candidates = key.map_or(steps, |_| steps.saturating_mul(ANSWER_SEARCH_STEPS));
     let mut kept = watch(Some((
         partition,
         counted.steps[usize::from(partition.0)].saturating_sub(candidates),
     )));
     pass(&mut kept)?;
     if let Some(key) = key {
-        keep_story_of(key, &mut kept.kept);
+        retain_steps_for_key(key, &mut kept.kept);
         kept.kept.drain(..kept.kept.len().saturating_sub(steps));
     }
     let last = &kept.kept.last().with_context(none)?.after;
@@ -312,10 +323,10 @@ mod tests {
         let cluster = trace.cluster().unwrap();
         let story = |key: &str, kept: &str| {
             let partition = Partition::of_key(key.as_bytes());
-            let mut watch = Watch {
+            let mut watch = ExcerptCollector {
                 keeps: Some((partition, 0)),
                 key: Some(key.to_owned()),
-                ..Watch::default()
+                ..ExcerptCollector::default()
             };
             let steps = trace
                 .steps
@@ -333,15 +344,16 @@ mod tests {
                         effects: step.effects.to_vec(),
                     }
                 });
-            let mut steps = Vec::from_iter(steps.filter(|step| watch.counts(partition, step.input.as_ref())));
-            let later = (0..100).filter(|_| watch.counts(partition, Some(&Input::Synced(1))));
-            assert!(later.count() < ANSWERED_WITHIN);
+            let mut steps =
+                Vec::from_iter(steps.filter(|step| watch.count_step(partition, step.input.as_ref())));
+            let later = (0..100).filter(|_| watch.count_step(partition, Some(&Input::Synced(1))));
+            assert!(later.count() < ANSWER_SEARCH_STEPS);
             let elsewhere = Partition((partition.0 + 1) % PARTITIONS);
             for step in &steps {
-                watch.counts(elsewhere, step.input.as_ref());
+                watch.count_step(elsewhere, step.input.as_ref());
             }
             assert_eq!(watch.steps[usize::from(elsewhere.0)], 0);
-            keep_story_of(kept, &mut steps);
+            retain_steps_for_key(kept, &mut steps);
             Vec::from_iter(steps.iter().map(RecordedStep::description))
         };
         let (written, other) = (story("k", "k"), story("other", "other"));
@@ -364,23 +376,27 @@ mod tests {
             ("n12-01:7", false),
         ] {
             let parsed: Place = place.parse().unwrap();
-            assert_eq!(parsed.is(Path::new("run/n12-02.events"), 7), is_meant, "{place}");
+            assert_eq!(
+                parsed.points_to(Path::new("run/n12-02.events"), 7),
+                is_meant,
+                "{place}"
+            );
         }
     }
 
     #[test]
     fn the_last_steps_of_one_partition_are_kept_until_the_event_has_passed() {
         let (until, keeps) = ("5".parse().ok(), Some((Partition(3), 1)));
-        let mut watch = Watch {
+        let mut watch = ExcerptCollector {
             until,
             keeps,
-            ..Watch::default()
+            ..ExcerptCollector::default()
         };
         let step = |(event, partition)| {
-            watch.sees(Path::new("n0"), event);
-            watch.is_about(Partition(partition));
-            let is_kept = watch.counts(Partition(partition), None);
-            watch.has_passed(Path::new("n0"), event);
+            watch.note_next_event(Path::new("n0"), event);
+            watch.note_partition(Partition(partition));
+            let is_kept = watch.count_step(Partition(partition), None);
+            watch.note_replayed(Path::new("n0"), event);
             is_kept.then_some(event)
         };
         let kept = [3, 4, 4, 3, 3, PARTITIONS, 3, 4]

@@ -4,8 +4,8 @@ use super::by_node::ByNode;
 use super::coverage::TransitionCounts;
 use super::coverage::transition::{Cause, ReplicaStatus};
 use super::error::EventError;
-use super::properties::client_replies::Asked;
-use super::properties::{Before, PropertyChecks, StepTaken};
+use super::properties::client_replies::RequestSummary;
+use super::properties::{BeforeStep, PropertyChecks, StepTaken};
 use super::replica::restart::{KeptPromises, Restart};
 use super::replica::{RecordedNode, ReplayedReplica};
 use super::replicas::Replicas;
@@ -60,14 +60,14 @@ impl Group {
             return Err(EventError::OutOfPlace("a replica restarts without its node"));
         }
         let (replica, restart) = match self.ended[id].take() {
-            None => ReplayedReplica::first(recorded)?,
+            None => ReplayedReplica::start_replay(recorded)?,
             Some(ended) => {
                 let before = ReplicaStatus::of(&ended.node);
                 let (replica, restart) = match ended.restart(recorded, gap) {
                     // A new replica does not trust its empty disk, so `init` on a lost one is no fault of the node.
                     Err(EventError::BadRestart(_)) if self.replicas.restored[id] || recorded.is_new() => {
                         self.replicas.restored[id] = true;
-                        ReplayedReplica::first(recorded)?
+                        ReplayedReplica::start_replay(recorded)?
                     }
                     restarted => restarted?,
                 };
@@ -87,7 +87,7 @@ impl Group {
         let must_trust = gap || !matches!(restart, Restart::WithDisk { .. });
         let is_restored = self.replicas.restored[id];
         if !is_restored {
-            self.properties.refines(&replica.checked)?;
+            self.properties.check_refinement(&replica.checked)?;
         }
         self.kept[id] = KeptPromises::of(recorded).filter(|_| !is_restored);
         self.properties
@@ -111,7 +111,7 @@ impl Group {
     }
 
     /// Returns the content of a snapshot as of `at`, taken from any replica that has applied this entry.
-    fn data_at(&self, at: EntryId) -> Option<StoreData> {
+    fn snapshot_data_at(&self, at: EntryId) -> Option<StoreData> {
         let replicas = self
             .replicas
             .replicas
@@ -124,10 +124,15 @@ impl Group {
     }
 
     /// Replays an input that the replica of `id` does not refuse, and checks the properties.
-    pub fn input(&mut self, id: NodeId, mutant: Option<&DynRules>, input: Input) -> Result<(), EventError> {
-        let installs = self.replica(id)?.installs_snapshot(&input);
+    pub fn replay_input(
+        &mut self,
+        id: NodeId,
+        mutant: Option<&DynRules>,
+        input: Input,
+    ) -> Result<(), EventError> {
+        let installs = self.replica(id)?.snapshot_to_install(&input);
         if let Some((last, name)) = installs.map(|snapshot| (snapshot.last(), snapshot.state.clone())) {
-            let Some(data) = self.data_at(last) else {
+            let Some(data) = self.snapshot_data_at(last) else {
                 self.untracked[id] = true;
                 self.replicas.incomplete[id] = true;
                 self.replicas.replicas[id] = None;
@@ -138,9 +143,9 @@ impl Group {
         }
         let replica = self.replicas.replicas[id].as_mut().ok_or(NOT_RESTARTED)?;
         let status = ReplicaStatus::of(&replica.node);
-        let before = Before::of(&replica.node, &input);
+        let before = BeforeStep::of(&replica.node, &input);
         let cause = Cause::of_input(&input);
-        replica.input(mutant, input)?;
+        replica.replay_input(mutant, input)?;
         let after = ReplicaStatus::of(&replica.node);
         self.transitions.add(cause, status, &replica.effects, after);
         let Some(ReplayedReplica {
@@ -153,7 +158,7 @@ impl Group {
             return Err(NOT_RESTARTED);
         };
         let may_lack_something = node.membership().is_voter() && node.unanswered().next().is_some();
-        self.properties.stepped(&StepTaken {
+        self.properties.check_step(&StepTaken {
             before,
             node,
             effects,
@@ -161,31 +166,33 @@ impl Group {
         })?;
         // Skip the refinement check for a mutant, which must be caught by a guarantee, as in the model.
         if mutant.is_none() {
-            self.properties.refines(checked)?;
+            self.properties.check_refinement(checked)?;
         }
         self.replicas.restored[id] &= may_lack_something;
         Ok(())
     }
 
     /// Notes what is needed to check the reply of `id` to the request `body`.
-    pub fn asked(&self, id: NodeId, body: &RequestBody) -> Asked {
+    pub fn classify_request(&self, id: NodeId, body: &RequestBody) -> RequestSummary {
         match self.replicas.get(id) {
-            Some(replica) => self.properties.asked(&replica.node, body),
-            None => Asked::Other,
+            Some(replica) => self.properties.classify_request(&replica.node, body),
+            None => RequestSummary::Other,
         }
     }
 
     /// Checks a reply that `id` has sent to a client.
-    pub fn replied(
+    pub fn check_reply(
         &mut self,
         id: NodeId,
         request: RequestId,
-        asked: Asked,
+        asked: RequestSummary,
         reply: Checksum,
     ) -> Result<(), EventError> {
-        let reply = self.replica(id)?.expected.replied(request, Some(reply))?;
+        let reply = self.replica(id)?.expected.match_reply(request, Some(reply))?;
         let replica = self.replicas.get(id).ok_or(NOT_RESTARTED)?;
-        Ok(self.properties.replied(replica, &self.replicas, asked, &reply)?)
+        Ok(self
+            .properties
+            .check_reply(replica, &self.replicas, asked, &reply)?)
     }
 
     /// Checks what must hold at the end of the recording.
@@ -207,7 +214,7 @@ impl Group {
     /// more than is recorded, unless it has restarted since and its disk shows what it had promised.
     pub fn mark_incomplete(&mut self, from: NodeId, to: NodeId, has_restarted: bool) {
         self.replicas.incomplete[from] |= !has_restarted || self.kept[from].is_none();
-        self.properties.received_unrecorded(to);
+        self.properties.note_unrecorded_message(to);
     }
 
     pub fn replica(&mut self, id: NodeId) -> Result<&mut ReplayedReplica, EventError> {
@@ -218,7 +225,7 @@ impl Group {
     }
 
     /// Checks that the replica of `id` has restarted with its node, and has executed every effect.
-    pub fn all_done(&mut self, id: NodeId) -> Result<(), EventError> {
+    pub fn check_effects_executed(&mut self, id: NodeId) -> Result<(), EventError> {
         if self.ended[id].is_some() {
             if !self.came_later[id] {
                 return Err(NOT_RESTARTED);

@@ -40,7 +40,7 @@ mod report;
 pub use error::EventError;
 pub use report::Report;
 
-use excerpt::Watch;
+use excerpt::ExcerptCollector;
 use group::Group;
 use katakv_core::{NodeId, PARTITIONS, Partition};
 use katakv_model_actors::DynRules;
@@ -99,11 +99,16 @@ struct Cluster<'a> {
     /// The replicas of each partition.
     groups: Vec<Group>,
     report: Report,
-    watch: &'a mut Watch,
+    watch: &'a mut ExcerptCollector,
 }
 
 impl<'a> Cluster<'a> {
-    fn new(dir: &'a Path, known_faults: KnownFaults<'a>, nodes: usize, watch: &'a mut Watch) -> Cluster<'a> {
+    fn new(
+        dir: &'a Path,
+        known_faults: KnownFaults<'a>,
+        nodes: usize,
+        watch: &'a mut ExcerptCollector,
+    ) -> Cluster<'a> {
         Cluster {
             dir,
             known_faults,
@@ -126,18 +131,20 @@ impl<'a> Cluster<'a> {
     }
 
     fn group(&mut self, partition: Partition) -> Result<&mut Group, EventError> {
-        self.watch.is_about(partition);
+        self.watch.note_partition(partition);
         let group = self.groups.get_mut(usize::from(partition.0));
         group.ok_or(EventError::OutOfPlace("there is no such partition"))
     }
 
     /// Runs `check` on each group, and stops at the first error.
-    fn each_group(
+    fn check_each_group(
         &mut self,
         mut check: impl FnMut(&mut Group) -> Result<(), EventError>,
     ) -> Result<(), EventError> {
         let mut groups = Partition::all().zip(&mut self.groups);
-        groups.try_for_each(|(partition, group)| check(group).inspect_err(|_| self.watch.is_about(partition)))
+        groups.try_for_each(|(partition, group)| {
+            check(group).inspect_err(|_| self.watch.note_partition(partition))
+        })
     }
 }
 
@@ -148,7 +155,7 @@ pub fn validate(dir: &Path) -> Result<Report, ValidateError> {
 
 /// Returns the error for a directory without event logs. Event logs had other names before 0.1.0, so if the
 /// directory has such a file, the error names its version.
-fn nothing_recorded(dir: &Path) -> ValidateError {
+fn no_event_logs_error(dir: &Path) -> ValidateError {
     match EventLogReader::open(&dir.join("n0-00000001.tap")) {
         Err(error @ EventLogError::UnknownVersion { .. }) => error.into(),
         _ => ValidateError::Nothing(dir.to_owned()),
@@ -157,13 +164,13 @@ fn nothing_recorded(dir: &Path) -> ValidateError {
 
 /// Validates the event logs of nodes with known faults.
 pub fn validate_with(dir: &Path, known_faults: KnownFaults<'_>) -> Result<Report, ValidateError> {
-    validate_watched(dir, known_faults, &mut Watch::default())
+    validate_watched(dir, known_faults, &mut ExcerptCollector::default())
 }
 
 fn validate_watched(
     dir: &Path,
     known_faults: KnownFaults<'_>,
-    watch: &mut Watch,
+    watch: &mut ExcerptCollector,
 ) -> Result<Report, ValidateError> {
     let started = Instant::now();
     let mut nodes = Vec::new();
@@ -171,7 +178,7 @@ fn validate_watched(
         nodes.push(NodeReplay::open(dir, id)?);
     }
     let recorded = nodes.iter().rposition(|node| !node.reader.is_absent());
-    nodes.truncate(recorded.ok_or_else(|| nothing_recorded(dir))? + 1);
+    nodes.truncate(recorded.ok_or_else(|| no_event_logs_error(dir))? + 1);
     let mut cluster = Cluster::new(dir, known_faults, nodes.len(), watch);
     loop {
         let mut has_moved = false;
@@ -198,7 +205,7 @@ fn validate_watched(
         let since_gap = |(position, envelope): &(usize, Envelope)| {
             let from = envelope.from;
             let to = envelope.to;
-            let since = nodes.get(usize::from(from.0))?.unrecorded_since()?;
+            let since = nodes.get(usize::from(from.0))?.events_since_unrecorded_send()?;
             let group = cluster.groups.get(usize::from(envelope.partition.0))?;
             let message = nodes[*position].next_message()?;
             // Once the sender has restarted, its disk shows what it may have promised during the gap.
@@ -238,11 +245,11 @@ fn validate_watched(
             (None, Some(first)) => (first, EventError::SentLater),
             (None, None) => break,
         };
-        cluster.watch.is_about(envelope.partition);
+        cluster.watch.note_partition(envelope.partition);
         return Err(nodes[*position].rejection(error).into());
     }
     for node in &nodes {
-        let finished = cluster.each_group(|group| group.finish(node.id));
+        let finished = cluster.check_each_group(|group| group.finish(node.id));
         finished.map_err(|error| node.rejection(error))?;
         cluster.report.events += node.reader.events();
         cluster.report.event_logs.extend(node.reader.event_logs());

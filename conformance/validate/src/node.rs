@@ -2,7 +2,7 @@
 
 use super::error::EventError;
 use super::excerpt::{Place, without_data};
-use super::properties::client_replies::Asked;
+use super::properties::client_replies::RequestSummary;
 use super::recording::network::Envelope;
 use super::recording::reader::{EventReader, Next};
 use super::replica::expected::checksum_of;
@@ -21,7 +21,7 @@ pub struct NodeReplay {
     /// The file and the number of the event that is being replayed.
     position: (Rc<Path>, usize),
     /// The client requests that the node has not answered yet.
-    asked: HashMap<RequestId, (Partition, Asked)>,
+    asked: HashMap<RequestId, (Partition, RequestSummary)>,
     /// The message that the node receives next, if nobody has sent it yet.
     pub waits_for: Option<Envelope>,
     /// Whether the node may receive its next message although nobody has sent it.
@@ -89,7 +89,7 @@ impl NodeReplay {
         let Some(event) = self.reader.peek() else {
             return Ok(false);
         };
-        cluster.watch.sees(&self.position.0, self.position.1);
+        cluster.watch.note_next_event(&self.position.0, self.position.1);
         if let Event::Input { partition, input } = event
             && let Input::Receive { from, message } = input
             && !self.accepts_next
@@ -102,7 +102,7 @@ impl NodeReplay {
             };
             if !cluster.network.has(&envelope) {
                 let replica = cluster.group(envelope.partition)?.replica(self.id);
-                let is_refused = replica.is_ok_and(|replica| replica.refuses(input).is_some());
+                let is_refused = replica.is_ok_and(|replica| replica.refusal_reason(input).is_some());
                 if !is_refused || cluster.is_recorded(&envelope)? {
                     self.waits_for = Some(envelope);
                     return Ok(false);
@@ -119,13 +119,14 @@ impl NodeReplay {
             Err(EventError::Untracked) => cluster.report.skipped += 1,
             replayed => replayed?,
         }
-        cluster.watch.has_passed(&self.position.0, self.position.1);
+        cluster.watch.note_replayed(&self.position.0, self.position.1);
         Ok(true)
     }
 
     fn replay(&mut self, event: Event, cluster: &mut Cluster<'_>) -> Result<(), EventError> {
         let id = self.id;
-        let all_done = |cluster: &mut Cluster<'_>| cluster.each_group(|group| group.all_done(id));
+        let all_done =
+            |cluster: &mut Cluster<'_>| cluster.check_each_group(|group| group.check_effects_executed(id));
         match event {
             Event::Ended(End::Stopped) => all_done(cluster),
             Event::Ended(End::Limit) => Ok(()),
@@ -133,7 +134,7 @@ impl NodeReplay {
             Event::Started { cluster: own, .. } if *cluster.id.get_or_insert(own) != own => {
                 Err(EventError::OutOfPlace("a node of another cluster"))
             }
-            Event::Started { node, .. } => self.started(node, cluster),
+            Event::Started { node, .. } => self.replay_start(node, cluster),
             Event::Recovered { partition, replica } => {
                 if !self.has_started || replica.id() != id {
                     return Err(EventError::OutOfPlace("a replica without the start of its node"));
@@ -152,40 +153,42 @@ impl NodeReplay {
                     ));
                 }
                 group.replica(id)?.rules = rules_of(self.reader.version);
-                if cluster.watch.counts(partition, None) {
-                    self.keep(partition, None, None, cluster);
+                if cluster.watch.count_step(partition, None) {
+                    self.collect_step(partition, None, None, cluster);
                 }
-                restart.map_or(Ok(()), |restart| self.restarted(restart, cluster))
+                restart.map_or(Ok(()), |restart| self.check_disk_loss(restart, cluster))
             }
-            Event::Input { partition, input } => self.input(partition, input, cluster),
+            Event::Input { partition, input } => self.replay_input(partition, input, cluster),
             Event::Refused => Err(EventError::Refused),
-            Event::Appended { partition, record } => cluster.group(partition)?.replica(id)?.appended(record),
+            Event::Appended { partition, record } => {
+                cluster.group(partition)?.replica(id)?.match_append(record)
+            }
             Event::Sent {
                 partition,
                 to,
                 message,
             } => {
                 let replica = cluster.group(partition)?.replica(id)?;
-                replica.expected.sent(to, false, message)
+                replica.expected.match_send(to, false, message)
             }
             Event::SnapshotSent { partition, to, state } => {
                 let replica = cluster.group(partition)?.replica(id)?;
-                replica.expected.sent(to, true, state)
+                replica.expected.match_send(to, true, state)
             }
             Event::Replied { request, reply } => {
                 let Some((partition, asked)) = self.asked.remove(&request) else {
                     let did = format!("answered request {}", request.0);
                     return Err(EventError::Unexpected { did, expected: None });
                 };
-                cluster.group(partition)?.replied(id, request, asked, reply)
+                cluster.group(partition)?.check_reply(id, request, asked, reply)
             }
             Event::Deferred { request } => {
                 let asked = self.asked.get(&request);
                 let (partition, _) = asked.ok_or(EventError::OutOfPlace("it defers an unknown request"))?;
                 let replica = cluster.group(*partition)?.replica(id)?;
-                replica.expected.replied(request, None).map(|_| ())
+                replica.expected.match_reply(request, None).map(|_| ())
             }
-            Event::Armed { partition, timer } => cluster.group(partition)?.replica(id)?.armed(timer),
+            Event::Armed { partition, timer } => cluster.group(partition)?.replica(id)?.match_timer(timer),
             Event::EffectsExecuted => {
                 self.is_running = true;
                 all_done(cluster)
@@ -193,7 +196,7 @@ impl NodeReplay {
         }
     }
 
-    fn started(&mut self, node: NodeId, cluster: &mut Cluster<'_>) -> Result<(), EventError> {
+    fn replay_start(&mut self, node: NodeId, cluster: &mut Cluster<'_>) -> Result<(), EventError> {
         if node != self.id {
             return Err(EventError::OutOfPlace("the start of another node"));
         }
@@ -214,7 +217,7 @@ impl NodeReplay {
     /// Checks that the node has lost its disk in every partition or in none. A node with a rolled-back disk
     /// is exempt: the rollback may take an empty learner back to an earlier rebuild id in just one partition,
     /// which looks like a rebuild there.
-    fn restarted(&mut self, restart: Restart, cluster: &mut Cluster<'_>) -> Result<(), EventError> {
+    fn check_disk_loss(&mut self, restart: Restart, cluster: &mut Cluster<'_>) -> Result<(), EventError> {
         if restart == Restart::FirstRecorded {
             // The recording does not show what happened to the node's disk before.
             self.events_at_last_gap.get_or_insert(0);
@@ -235,7 +238,7 @@ impl NodeReplay {
         Ok(())
     }
 
-    fn input(
+    fn replay_input(
         &mut self,
         partition: Partition,
         input: Input,
@@ -246,12 +249,12 @@ impl NodeReplay {
         if let Input::Requests(requests) = &input {
             for request in requests {
                 // A deferred request is an input again later, but it began when it first arrived.
-                let asked = || (partition, group.asked(self.id, &request.body));
+                let asked = || (partition, group.classify_request(self.id, &request.body));
                 self.asked.entry(request.id).or_insert_with(asked);
             }
         }
         let refusal = match group.replica(self.id) {
-            Ok(replica) => replica.refuses(&input),
+            Ok(replica) => replica.refusal_reason(&input),
             Err(error) => Some(error),
         };
         if let Some(error) = refusal {
@@ -261,21 +264,21 @@ impl NodeReplay {
                 // Refusing a peer's message is a violation. A message that no event log has may be from
                 // anybody.
                 (_, Input::Receive { from, .. }) if is_refused && !self.accepted_last => {
-                    Ok(group.properties.refused(self.id, *from)?)
+                    Ok(group.properties.report_refusal(self.id, *from)?)
                 }
                 (_, _) if is_refused => Ok(()),
                 (error, _) => Err(error),
             };
         }
-        let is_kept = cluster.watch.counts(partition, Some(&input));
+        let is_kept = cluster.watch.count_step(partition, Some(&input));
         let group = cluster.group(partition)?;
         let kept = match is_kept {
             true => Some((input.clone(), without_data(&group.replica(self.id)?.node))),
             false => None,
         };
-        let stepped = group.input(self.id, mutant, input);
+        let stepped = group.replay_input(self.id, mutant, input);
         if let Some((input, before)) = kept {
-            self.keep(partition, Some(input), Some(before), cluster);
+            self.collect_step(partition, Some(input), Some(before), cluster);
         }
         stepped?;
         cluster.report.inputs += 1;
@@ -283,7 +286,7 @@ impl NodeReplay {
     }
 
     /// Gives the watch the step that the replica has just taken.
-    fn keep(
+    fn collect_step(
         &self,
         partition: Partition,
         input: Option<Input>,
@@ -327,7 +330,7 @@ impl NodeReplay {
 
     /// How many events ago the node may last have sent a message that is not recorded. `None` if all its
     /// messages are recorded.
-    pub fn unrecorded_since(&self) -> Option<usize> {
+    pub fn events_since_unrecorded_send(&self) -> Option<usize> {
         if self.at_gap || (self.reader.is_over() && self.reader.end != Some(End::Stopped)) {
             return Some(0);
         }
@@ -363,7 +366,7 @@ mod tests {
         loop {
             let next = node.reader.advance().unwrap();
             node.at_gap = matches!(next, Next::Gap);
-            since.push(node.unrecorded_since());
+            since.push(node.events_since_unrecorded_send());
             match next {
                 Next::Event => drop(node.reader.take()),
                 Next::Gap => node.pass_gap(),
@@ -381,15 +384,15 @@ mod tests {
                 mutant: None,
                 restored: &[restored],
             };
-            let mut watch = crate::Watch::default();
+            let mut watch = crate::ExcerptCollector::default();
             let mut cluster = Cluster::new(dir.path(), known_faults, 3, &mut watch);
             let mut node = NodeReplay::open(dir.path(), NodeId(0)).unwrap();
             let with_disk = Restart::WithDisk {
                 records_lost: false,
                 store_lost: false,
             };
-            node.restarted(with_disk, &mut cluster).unwrap();
-            let second = node.restarted(Restart::Rebuilt(7), &mut cluster);
+            node.check_disk_loss(with_disk, &mut cluster).unwrap();
+            let second = node.check_disk_loss(Restart::Rebuilt(7), &mut cluster);
             assert_eq!(second.is_ok(), is_accepted, "{restored} was rolled back");
         }
     }

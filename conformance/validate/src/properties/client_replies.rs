@@ -8,7 +8,7 @@ use katakv_core::{AckLevel, Effect, EntryId, Fate, Index, Log, REPLICAS, Reply, 
 
 /// The parts of a client's request that are needed to check the reply.
 #[derive(Clone, Copy, Debug)]
-pub enum Asked {
+pub enum RequestSummary {
     Write {
         level: AckLevel,
         /// Client and sequence number of an idempotent write.
@@ -25,27 +25,27 @@ pub enum Asked {
     Other,
 }
 
-impl Asked {
+impl RequestSummary {
     /// Classifies a request. `begins` returns the log index that an operation must come after if it begins
     /// now.
-    pub fn of(body: &RequestBody, begins: impl FnOnce() -> Option<Index>) -> Asked {
+    pub fn of(body: &RequestBody, begins: impl FnOnce() -> Option<Index>) -> RequestSummary {
         match body {
             // An idempotent write may have been executed before this attempt began.
-            RequestBody::Idempotent { level, write } => Asked::Write {
+            RequestBody::Idempotent { level, write } => RequestSummary::Write {
                 level: *level,
                 write_id: Some((write.write_id.client, write.write_id.seq)),
                 after: None,
             },
-            RequestBody::AwaitLevel { level, .. } => Asked::AwaitLevel(*level),
-            RequestBody::LinearizableRead { .. } => Asked::Linearizable { after: begins() },
+            RequestBody::AwaitLevel { level, .. } => RequestSummary::AwaitLevel(*level),
+            RequestBody::LinearizableRead { .. } => RequestSummary::Linearizable { after: begins() },
             body => match (body.write_level(), body.seen()) {
-                (Some(level), _) => Asked::Write {
+                (Some(level), _) => RequestSummary::Write {
                     level,
                     write_id: None,
                     after: begins(),
                 },
-                (_, Some(seen)) => Asked::Session(seen),
-                _ => Asked::Other,
+                (_, Some(seen)) => RequestSummary::Session(seen),
+                _ => RequestSummary::Other,
             },
         }
     }
@@ -53,18 +53,18 @@ impl Asked {
 
 impl PropertyChecks {
     /// Checks a reply that `replica` has sent to a client.
-    pub fn replied(
+    pub fn check_reply(
         &mut self,
         replica: &ReplayedReplica,
         replicas: &Replicas,
-        asked: Asked,
+        asked: RequestSummary,
         reply: &Reply,
     ) -> Result<(), BrokenProperty> {
         let history = &self.history;
         let checks = &mut self.checks;
         match (asked, reply) {
             (
-                Asked::Write {
+                RequestSummary::Write {
                     level,
                     write_id,
                     after,
@@ -74,7 +74,7 @@ impl PropertyChecks {
                 match level {
                     // The write changed nothing, so the reply promises no copy.
                     _ if !outcome.is_done() => {}
-                    AckLevel::Leader => self.acknowledged_by_leader(replica, replicas, *at)?,
+                    AckLevel::Leader => self.check_leader_ack(replica, replicas, *at)?,
                     AckLevel::Quorum | AckLevel::All => {
                         self.check_copies(
                             Property::QuorumAcksDurable,
@@ -83,29 +83,29 @@ impl PropertyChecks {
                             *at,
                         )?;
                         self.check_successors(replicas, *at)?;
-                        self.order.write(after, at.index, &mut self.checks)?;
+                        self.order.check_write(after, at.index, &mut self.checks)?;
                     }
                 }
                 self.history
-                    .executed(&replica.node, write_id, *at, *outcome, &mut self.checks)
+                    .check_write_outcome(&replica.node, write_id, *at, *outcome, &mut self.checks)
             }
-            (Asked::AwaitLevel(AckLevel::Leader), Reply::Written { at, .. }) => {
+            (RequestSummary::AwaitLevel(AckLevel::Leader), Reply::Written { at, .. }) => {
                 checks.require(Property::LevelStatusCorrect, replica.has_durably(*at), || {
                     format!("{at} is reported as synced by {}, and is not", replica.node.id())
                 })
             }
-            (Asked::AwaitLevel(level), Reply::Written { at, copies, .. }) => {
+            (RequestSummary::AwaitLevel(level), Reply::Written { at, copies, .. }) => {
                 self.check_copies(
                     Property::LevelStatusCorrect,
                     (replica, replicas),
                     (level, *copies),
                     *at,
                 )?;
-                self.order.write(None, at.index, &mut self.checks)
+                self.order.check_write(None, at.index, &mut self.checks)
             }
-            (Asked::AwaitLevel(_) | Asked::Session(_), Reply::Lost(range)) => {
+            (RequestSummary::AwaitLevel(_) | RequestSummary::Session(_), Reply::Lost(range)) => {
                 let property = match asked {
-                    Asked::Session(_) => Property::NoSilentLoss,
+                    RequestSummary::Session(_) => Property::NoSilentLoss,
                     _ => Property::LevelStatusCorrect,
                 };
                 // If the first entry of the range is not committed, the later ones are not either.
@@ -115,7 +115,7 @@ impl PropertyChecks {
                 })
             }
             (
-                Asked::Session(seen),
+                RequestSummary::Session(seen),
                 Reply::Value { at, .. } | Reply::Values { at, .. } | Reply::Page { at, .. },
             ) => {
                 let has_seen = history.has(seen) && at.index >= seen.index;
@@ -123,8 +123,8 @@ impl PropertyChecks {
                     format!("a session that has seen {seen} reads as of {at}")
                 })
             }
-            (Asked::Linearizable { after }, Reply::Value { at, .. }) => {
-                self.order.read(after, at.index, checks)
+            (RequestSummary::Linearizable { after }, Reply::Value { at, .. }) => {
+                self.order.check_read(after, at.index, checks)
             }
             (_, Reply::Fate { at, fate, .. }) => {
                 let is_true = match fate {
@@ -141,7 +141,7 @@ impl PropertyChecks {
     }
 
     /// Checks the acknowledgement of a write at level `leader`.
-    fn acknowledged_by_leader(
+    fn check_leader_ack(
         &mut self,
         leader: &ReplayedReplica,
         replicas: &Replicas,
@@ -156,7 +156,7 @@ impl PropertyChecks {
             )
         })?;
         self.leader_acks
-            .acknowledged(&leader.node, at, replicas, &mut self.checks)
+            .check_acknowledged(&leader.node, at, replicas, &mut self.checks)
     }
 
     /// Checks that the entry is committed, and on as many disks as the level and the reply say. A replica

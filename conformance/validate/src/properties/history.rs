@@ -96,7 +96,7 @@ impl History {
     }
 
     /// The epoch history of a compacted log must be that of the committed history.
-    pub fn compacted(&self, node: &ModelNode, checks: &mut CheckCounts) -> Result<(), BrokenProperty> {
+    pub fn check_compacted(&self, node: &ModelNode, checks: &mut CheckCounts) -> Result<(), BrokenProperty> {
         let to = node.log().compacted().index;
         let is_same = node.log().epoch_history(to).with_group(None) == self.epoch_history.up_to(to);
         checks.require(Property::CompactionKeepsEpochHistory, is_same, || {
@@ -122,7 +122,7 @@ impl History {
     }
 
     /// Checks a reply that tells a client that its write is the entry `at`, and had this `outcome`.
-    pub fn executed(
+    pub fn check_write_outcome(
         &self,
         node: &ModelNode,
         write_id: Option<(EntryId, u64)>,

@@ -20,15 +20,15 @@ impl LeaderAcks {
     pub fn restarted(&mut self, node: &ModelNode, is_restored: bool) {
         // A replica that has lost its disk has also lost the writes that it acknowledged.
         if node.log().last() == EntryId::ZERO || is_restored {
-            self.given_up(node.id());
+            self.note_given_up(node.id());
         }
     }
 
-    pub fn given_up(&mut self, node: NodeId) {
+    pub fn note_given_up(&mut self, node: NodeId) {
         self.acknowledged[node].clear();
     }
 
-    pub fn acknowledged(
+    pub fn check_acknowledged(
         &mut self,
         node: &ModelNode,
         at: EntryId,
@@ -52,7 +52,11 @@ impl LeaderAcks {
 
     /// Checks that a replica that has truncated its log keeps the removed entries that it had acknowledged in
     /// quarantine.
-    pub fn truncated(&mut self, node: &ModelNode, checks: &mut CheckCounts) -> Result<(), BrokenProperty> {
+    pub fn check_truncated(
+        &mut self,
+        node: &ModelNode,
+        checks: &mut CheckCounts,
+    ) -> Result<(), BrokenProperty> {
         if !node.config().limits.quarantine {
             return Ok(());
         }

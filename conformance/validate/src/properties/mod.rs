@@ -27,7 +27,7 @@ use super::by_node::ByNode;
 use super::replica::ModelNode;
 use super::replicas::Replicas;
 use crate::property_list::CheckCounts;
-use client_replies::Asked;
+use client_replies::RequestSummary;
 use history::History;
 use katakv_core::{
     Base, Effect, Entry, EntryId, Epoch, Index, Input, Log, Members, Membership, Message, NodeId, REPLICAS,
@@ -44,7 +44,7 @@ use std::collections::{BTreeMap, HashMap};
 const MAJORITY: usize = REPLICAS / 2 + 1;
 
 /// What the properties need to know of a replica's state before a step, and of the step's input.
-pub struct Before {
+pub struct BeforeStep {
     last: EntryId,
     epoch: Epoch,
     is_transferring: bool,
@@ -63,8 +63,8 @@ pub struct Before {
     removal: Option<(EntryId, Members)>,
 }
 
-impl Before {
-    pub fn of(node: &ModelNode, input: &Input) -> Before {
+impl BeforeStep {
+    pub fn of(node: &ModelNode, input: &Input) -> BeforeStep {
         let mut transfer_epoch = None;
         let mut requests_to_refuse = None;
         let mut removal = None;
@@ -80,7 +80,7 @@ impl Before {
             Input::Requests(requests) if !is_leader(node) => requests_to_refuse = Some(requests.len()),
             _ => {}
         }
-        Before {
+        BeforeStep {
             last: node.log().last(),
             epoch: node.epoch(),
             is_transferring: node.transfer_target().is_some(),
@@ -105,7 +105,7 @@ fn is_leader(node: &ModelNode) -> bool {
 
 /// A step that a replica has taken.
 pub struct StepTaken<'a> {
-    pub before: Before,
+    pub before: BeforeStep,
     pub node: &'a ModelNode,
     pub effects: &'a [Effect],
     /// All replicas of the partition.
@@ -163,14 +163,14 @@ impl PropertyChecks {
     }
 
     /// Notes that `node` has received a message that no event log has.
-    pub fn received_unrecorded(&mut self, node: NodeId) {
+    pub fn note_unrecorded_message(&mut self, node: NodeId) {
         let last_led = self.leaders.keys().last().copied().unwrap_or_default();
         self.order.note_late_replay(node, last_led);
     }
 
     /// Notes what is needed to check the reply to a request that `node` receives now.
-    pub fn asked(&self, node: &ModelNode, body: &RequestBody) -> Asked {
-        Asked::of(body, || self.order.begins(node.id(), node.epoch()))
+    pub fn classify_request(&self, node: &ModelNode, body: &RequestBody) -> RequestSummary {
+        RequestSummary::of(body, || self.order.index_lower_bound(node.id(), node.epoch()))
     }
 
     /// Checks log matching: an entry with this id has the same content everywhere, and follows the same
@@ -186,16 +186,16 @@ impl PropertyChecks {
         })
     }
 
-    pub fn stepped(&mut self, step: &StepTaken<'_>) -> Result<(), BrokenProperty> {
+    pub fn check_step(&mut self, step: &StepTaken<'_>) -> Result<(), BrokenProperty> {
         let node = step.node;
         let before = &step.before;
-        self.rebuilding.begun(step);
+        self.rebuilding.note_rebuild_start(step);
         if let Some(record) = step.record() {
             self.appended(step, record)?;
         }
         let has_committed = self.compare_with_history(node)?;
         if node.log().compacted() != before.compacted {
-            self.history.compacted(node, &mut self.checks)?;
+            self.history.check_compacted(node, &mut self.checks)?;
         }
         let mut is_new_leader = false;
         if is_leader(node) {
@@ -246,7 +246,7 @@ impl PropertyChecks {
             }
         }
         match truncates {
-            true => self.leader_acks.truncated(step.node, &mut self.checks),
+            true => self.leader_acks.check_truncated(step.node, &mut self.checks),
             false => Ok(()),
         }
     }
@@ -288,7 +288,7 @@ impl PropertyChecks {
     }
 
     /// Checks that a step refines the proved protocol. A step that the proof does not cover is not counted.
-    pub fn refines(&mut self, checked: &Checked) -> Result<(), BrokenProperty> {
+    pub fn check_refinement(&mut self, checked: &Checked) -> Result<(), BrokenProperty> {
         let Some(taken) = checked else { return Ok(()) };
         self.checks.require(Property::Refinement, taken.is_ok(), || {
             taken.clone().err().unwrap_or_default()
@@ -296,7 +296,7 @@ impl PropertyChecks {
     }
 
     /// Reports the violation that `node` has refused a message that `from` has really sent.
-    pub fn refused(&mut self, node: NodeId, from: NodeId) -> Result<(), BrokenProperty> {
+    pub fn report_refusal(&mut self, node: NodeId, from: NodeId) -> Result<(), BrokenProperty> {
         self.checks.require(Property::NoValidMessageRefused, false, || {
             format!("{node} refuses a message that {from} has sent")
         })

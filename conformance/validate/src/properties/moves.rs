@@ -53,7 +53,7 @@ impl PropertyChecks {
         at: EntryId,
     ) -> Result<(), BrokenProperty> {
         let id = step.node.id();
-        self.leader_acks.given_up(id);
+        self.leader_acks.note_given_up(id);
         // The history lacks any entries that were committed during a gap.
         let is_known = !step
             .replicas

@@ -28,32 +28,32 @@ impl RealTimeOrder {
 
     /// The log index that an operation must come after if it begins now at this replica. `None` if the
     /// replica may be replayed too late to tell.
-    pub fn begins(&self, node: NodeId, epoch: Epoch) -> Option<Index> {
+    pub fn index_lower_bound(&self, node: NodeId, epoch: Epoch) -> Option<Index> {
         let is_on_time = self.late_until[node].is_none_or(|last_led| epoch > last_led);
         is_on_time.then_some(self.ended)
     }
 
     /// Checks the order of a linearizable read at `at` that has just ended.
-    pub fn read(
+    pub fn check_read(
         &mut self,
         after: Option<Index>,
         at: Index,
         checks: &mut CheckCounts,
     ) -> Result<(), BrokenProperty> {
-        self.ends(after, at, after.is_none_or(|after| at >= after), checks)
+        self.check_order(after, at, after.is_none_or(|after| at >= after), checks)
     }
 
     /// Checks the order of a write at `at` that has just been acknowledged at level `quorum` or `all`.
-    pub fn write(
+    pub fn check_write(
         &mut self,
         after: Option<Index>,
         at: Index,
         checks: &mut CheckCounts,
     ) -> Result<(), BrokenProperty> {
-        self.ends(after, at, after.is_none_or(|after| at > after), checks)
+        self.check_order(after, at, after.is_none_or(|after| at > after), checks)
     }
 
-    fn ends(
+    fn check_order(
         &mut self,
         after: Option<Index>,
         at: Index,
@@ -77,16 +77,16 @@ mod tests {
     #[test]
     fn an_operation_comes_after_what_had_ended_before_it_began() {
         let (mut order, checks) = (RealTimeOrder::default(), &mut CheckCounts::default());
-        let early = order.begins(NodeId(0), Epoch(1));
-        order.write(early, Index(5), checks).unwrap();
-        let late = order.begins(NodeId(0), Epoch(1));
+        let early = order.index_lower_bound(NodeId(0), Epoch(1));
+        order.check_write(early, Index(5), checks).unwrap();
+        let late = order.index_lower_bound(NodeId(0), Epoch(1));
         order
-            .read(early, Index(3), checks)
+            .check_read(early, Index(3), checks)
             .expect("it began before the write ended");
-        order.read(late, Index(5), checks).unwrap();
-        assert!(order.read(late, Index(4), checks).is_err(), "a stale read");
+        order.check_read(late, Index(5), checks).unwrap();
+        assert!(order.check_read(late, Index(4), checks).is_err(), "a stale read");
         assert!(
-            order.write(late, Index(5), checks).is_err(),
+            order.check_write(late, Index(5), checks).is_err(),
             "a write in the past"
         );
     }
@@ -95,8 +95,8 @@ mod tests {
     fn a_late_replica_is_not_checked_until_a_later_epoch() {
         let mut order = RealTimeOrder::default();
         order.note_late_replay(NodeId(0), Epoch(3));
-        assert_eq!(order.begins(NodeId(0), Epoch(3)), None);
-        assert_eq!(order.begins(NodeId(1), Epoch(3)), Some(Index::ZERO));
-        assert_eq!(order.begins(NodeId(0), Epoch(4)), Some(Index::ZERO));
+        assert_eq!(order.index_lower_bound(NodeId(0), Epoch(3)), None);
+        assert_eq!(order.index_lower_bound(NodeId(1), Epoch(3)), Some(Index::ZERO));
+        assert_eq!(order.index_lower_bound(NodeId(0), Epoch(4)), Some(Index::ZERO));
     }
 }

@@ -52,7 +52,7 @@ impl Rebuilding {
 
     /// Notes a rebuild that begins in this step, when a restarted replica hears from a peer that it lacks
     /// something. A voter then becomes a learner, and a learner takes another rebuild id.
-    pub fn begun(&mut self, step: &StepTaken<'_>) {
+    pub fn note_rebuild_start(&mut self, step: &StepTaken<'_>) {
         let known = &mut self.ids[step.node.id()];
         if let Membership::Learner { rebuild_id } = step.node.membership()
             && (step.before.membership.is_voter() || known.is_some())

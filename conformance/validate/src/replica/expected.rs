@@ -39,7 +39,7 @@ impl ExpectedEffects {
         effects.find(|effect| !is_page(effect))
     }
 
-    pub fn appended(&mut self, sum: Checksum) -> Result<Record, EventError> {
+    pub fn match_append(&mut self, sum: Checksum) -> Result<Record, EventError> {
         let is_record = |effect: &Effect| matches!(effect, Effect::Persist(_));
         match self.take(is_record, Some(sum), || format!("appended {sum}"))? {
             Effect::Persist(record) => Ok(record),
@@ -47,7 +47,7 @@ impl ExpectedEffects {
         }
     }
 
-    pub fn sent(&mut self, peer: NodeId, is_snapshot: bool, sum: Checksum) -> Result<(), EventError> {
+    pub fn match_send(&mut self, peer: NodeId, is_snapshot: bool, sum: Checksum) -> Result<(), EventError> {
         let is_of_kind = |effect: &Effect| match effect {
             Effect::Send { to, message } => {
                 *to == peer && matches!(message, Message::Snapshot { .. }) == is_snapshot
@@ -58,7 +58,7 @@ impl ExpectedEffects {
         self.take(is_of_kind, Some(sum), did).map(|_| ())
     }
 
-    pub fn armed(&mut self, timer: Timer) -> Result<(), EventError> {
+    pub fn match_timer(&mut self, timer: Timer) -> Result<(), EventError> {
         let is_timer = |effect: &Effect| matches!(effect, Effect::Arm(_));
         let sum = Checksum::of(&timer, &mut self.scratch);
         self.take(is_timer, Some(sum), || format!("armed {timer:?}"))
@@ -67,7 +67,7 @@ impl ExpectedEffects {
 
     /// Takes the expected reply to the request `id`. Without a checksum, the node has deferred the request,
     /// which is an input again later.
-    pub fn replied(&mut self, id: RequestId, sum: Option<Checksum>) -> Result<Reply, EventError> {
+    pub fn match_reply(&mut self, id: RequestId, sum: Option<Checksum>) -> Result<Reply, EventError> {
         // The replayed store never fails, but a real one may have a damaged table. Its node then refuses the read.
         let damaged = Reply::from(Refusal::Damaged);
         let is_read = |effect: &Effect| {
@@ -157,7 +157,7 @@ mod tests {
         let value = Reply::value(&katakv_core::MemStore::default(), &"k".into(), EntryId::ZERO);
         for (answer, may_refuse) in [(value, true), (Reply::ClientExpired, false)] {
             let (mut expected, _) = expecting(reply(answer));
-            assert_eq!(expected.replied(REQUEST, Some(busy)).is_ok(), may_refuse);
+            assert_eq!(expected.match_reply(REQUEST, Some(busy)).is_ok(), may_refuse);
         }
     }
 
@@ -172,14 +172,14 @@ mod tests {
     fn a_message_must_be_sent_to_its_own_peer() {
         let (to, message) = (NodeId(1), Message::Vote { epoch: Epoch(1) });
         let (mut expected, sum) = expecting(Effect::Send { to, message });
-        assert!(expected.sent(NodeId(2), false, sum).is_err());
-        assert!(expected.sent(to, false, sum).is_ok());
+        assert!(expected.match_send(NodeId(2), false, sum).is_err());
+        assert!(expected.match_send(to, false, sum).is_ok());
     }
 
     #[test]
     fn only_its_own_request_may_be_replied_to() {
         let (mut expected, sum) = expecting(reply(Reply::ClientExpired));
-        assert!(expected.replied(RequestId(2), Some(sum)).is_err());
-        assert!(expected.replied(REQUEST, Some(sum)).is_ok());
+        assert!(expected.match_reply(RequestId(2), Some(sum)).is_err());
+        assert!(expected.match_reply(REQUEST, Some(sum)).is_ok());
     }
 }

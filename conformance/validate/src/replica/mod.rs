@@ -80,7 +80,7 @@ impl ReplayedReplica {
     }
 
     /// Returns why the replica must refuse `input`, or `None` if the input is valid.
-    pub fn refuses(&self, input: &Input) -> Option<EventError> {
+    pub fn refusal_reason(&self, input: &Input) -> Option<EventError> {
         let Input::Receive { from, message } = input else {
             return None;
         };
@@ -89,7 +89,7 @@ impl ReplayedReplica {
     }
 
     /// The snapshot in an input, if the replica will install it.
-    pub fn installs_snapshot<'a>(&self, input: &'a Input) -> Option<&'a Snapshot> {
+    pub fn snapshot_to_install<'a>(&self, input: &'a Input) -> Option<&'a Snapshot> {
         let Input::Receive {
             message: Message::Snapshot { epoch, snapshot },
             ..
@@ -103,7 +103,7 @@ impl ReplayedReplica {
     }
 
     /// Runs one step of the protocol, and adds its effects to those that the node must execute.
-    pub fn input(&mut self, mutant: Option<&DynRules>, input: Input) -> Result<(), EventError> {
+    pub fn replay_input(&mut self, mutant: Option<&DynRules>, input: Input) -> Result<(), EventError> {
         let before = self.view();
         let mut records = Vec::new();
         match &input {
@@ -127,7 +127,7 @@ impl ReplayedReplica {
             }
             // The log is about to drop the records that hold the quarantined entries, so the store must have
             // them on disk.
-            Input::Compact { .. } => self.quarantine_on_disk = ids(self.node.store().now()),
+            Input::Compact { .. } => self.quarantine_on_disk = quarantined_ids(self.node.store().now()),
             _ => {}
         }
         self.effects.clear();
@@ -140,8 +140,8 @@ impl ReplayedReplica {
         };
         guard_panic(take_step).ok_or(EventError::Assertion)?;
         self.expected.add(&self.effects);
-        self.has_moved |= self.node.group().is_some() || is_of_move(&input, self.node.config());
-        self.refine(&before, Some(&input), &records);
+        self.has_moved |= self.node.group().is_some() || shows_member_change(&input, self.node.config());
+        self.check_refinement(&before, Some(&input), &records);
         Ok(())
     }
 
@@ -150,20 +150,20 @@ impl ReplayedReplica {
     }
 
     /// Checks the step from `before` against the proved protocol.
-    fn refine(&mut self, before: &View, input: Option<&Input>, synced: &[Record]) {
+    fn check_refinement(&mut self, before: &View, input: Option<&Input>, synced: &[Record]) {
         self.checked =
             refinement::check_if_covered(before, Cause { input, synced }, &self.view(), &self.effects);
     }
 
     /// Checks a record that the node has appended to its log, and notes it as unsynced.
-    pub fn appended(&mut self, record: Checksum) -> Result<(), EventError> {
-        self.unsynced.push_back(self.expected.appended(record)?);
+    pub fn match_append(&mut self, record: Checksum) -> Result<(), EventError> {
+        self.unsynced.push_back(self.expected.match_append(record)?);
         Ok(())
     }
 
     /// Checks a timer that the node has armed, and notes it as the one that may fire.
-    pub fn armed(&mut self, timer: Timer) -> Result<(), EventError> {
-        self.expected.armed(timer)?;
+    pub fn match_timer(&mut self, timer: Timer) -> Result<(), EventError> {
+        self.expected.match_timer(timer)?;
         self.armed = Some(timer);
         Ok(())
     }
@@ -179,7 +179,7 @@ impl ReplayedReplica {
 }
 
 /// The ids of the entries in the store's quarantine.
-fn ids(store: &MemStore) -> BTreeSet<EntryId> {
+fn quarantined_ids(store: &MemStore) -> BTreeSet<EntryId> {
     store.in_quarantine().iter().map(|entry| entry.id).collect()
 }
 
@@ -192,7 +192,7 @@ fn mutant_step(mutant: &DynRules, node: &mut ModelNode, mut input: Input, effect
 }
 
 /// Whether an input shows that the members of the partition have changed.
-pub(crate) fn is_of_move(input: &Input, config: &Config) -> bool {
+pub(crate) fn shows_member_change(input: &Input, config: &Config) -> bool {
     match input {
         Input::Start(StartFact::Join { .. }) => true,
         Input::Receive { from, message } => {

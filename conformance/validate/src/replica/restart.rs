@@ -2,7 +2,7 @@
 //! disk may be empty only after a rebuild.
 
 use super::store::RewindableStore;
-use super::{RecordedNode, ReplayedReplica, ids};
+use super::{RecordedNode, ReplayedReplica, quarantined_ids};
 use crate::coverage::transition::Cause;
 use crate::error::EventError;
 use katakv_core::{
@@ -82,13 +82,13 @@ impl KeptPromises {
 impl ReplayedReplica {
     /// Starts the replay of a replica that was not recorded before. Its state is accepted if recovery can
     /// lead to it.
-    pub fn first(recorded: &RecordedNode) -> Result<(ReplayedReplica, Restart), EventError> {
+    pub fn start_replay(recorded: &RecordedNode) -> Result<(ReplayedReplica, Restart), EventError> {
         let restart = match recorded.hard() == HardState::default() {
             true => Restart::New,
             false => Restart::FirstRecorded,
         };
-        let store = RewindableStore::new(store_of(recorded)?);
-        Ok((recover(recovery_of(recorded)?, recorded, store)?, restart))
+        let store = RewindableStore::new(recorded_store(recorded)?);
+        Ok((recover(recorded_disk(recorded)?, recorded, store)?, restart))
     }
 
     /// Checks that the replica may have restarted in the `recorded` state, and returns the restarted replica.
@@ -101,9 +101,11 @@ impl ReplayedReplica {
         let may_have_left = is_removed(recorded) || (self.has_moved && has_data(recorded));
         match rebuild_id(recorded.hard().membership) {
             // The replica may have been removed in the gap.
-            Some(id) if !self.knows_rebuild(id) && gap && may_have_left => ReplayedReplica::first(recorded),
+            Some(id) if !self.knows_rebuild(id) && gap && may_have_left => {
+                ReplayedReplica::start_replay(recorded)
+            }
             Some(id) if !self.knows_rebuild(id) => {
-                let (mut replica, restart) = rebuilt(recorded, id, gap)?;
+                let (mut replica, restart) = restart_rebuilt(recorded, id, gap)?;
                 if !gap {
                     replica.checked =
                         refinement::check_rebuild(&self.view(), &replica.view(), &replica.effects);
@@ -131,10 +133,10 @@ impl ReplayedReplica {
         // A crash keeps some of the unsynced records, the oldest ones. A clean stop keeps all.
         let before = self.view();
         let mut recovery = self.durable.clone();
-        let mut kept = leads_to(&recovery, recorded).then_some(0);
+        let mut kept = recovers_to(&recovery, recorded).then_some(0);
         for (position, record) in self.unsynced.iter().enumerate() {
             recovery.push(record.clone())?;
-            if leads_to(&recovery, recorded) {
+            if recovers_to(&recovery, recorded) {
                 kept = Some(position + 1);
             }
         }
@@ -149,7 +151,7 @@ impl ReplayedReplica {
                 .try_for_each(|record| self.durable.push(record.clone()))?,
             None if gap => {
                 self.check_durable(recorded)?;
-                self.durable = recovery_of(recorded)?;
+                self.durable = recorded_disk(recorded)?;
             }
             None => {
                 let hard = recorded.hard();
@@ -157,14 +159,14 @@ impl ReplayedReplica {
                 return bad_restart(format!("{hard:?} and a log up to {last}"));
             }
         }
-        let found = ids(recorded.store());
-        let known = ids(self.node.store().now());
+        let found = quarantined_ids(recorded.store());
+        let known = quarantined_ids(self.node.store().now());
         if !found.is_superset(&self.quarantine_on_disk) || !gap && !found.is_subset(&known) {
             return bad_restart(format!("{found:?} in quarantine, and {known:?} was truncated"));
         }
         let store = match earlier_store(self.node.store(), self.durable.staged(), recorded) {
             Some(store) => store,
-            None if gap => RewindableStore::new(store_of(recorded)?),
+            None if gap => RewindableStore::new(recorded_store(recorded)?),
             None => {
                 return bad_restart(format!(
                     "a store as of {}, which it never had",
@@ -181,7 +183,7 @@ impl ReplayedReplica {
         replica.has_moved |= self.has_moved;
         // After a gap, skip the refinement check: the replica may have learned its new state during the gap.
         if let Some(synced) = synced.filter(|_| !gap) {
-            replica.refine(&before, None, &synced);
+            replica.check_refinement(&before, None, &synced);
         }
         Ok((replica, restart))
     }
@@ -246,13 +248,17 @@ fn bad_restart<T>(what: String) -> Result<T, EventError> {
 
 /// Checks the restart of a rebuilt replica. A rebuild replaces the disk of the whole node, so without a gap
 /// the replica has only the record that begins the rebuild.
-fn rebuilt(recorded: &RecordedNode, id: u64, gap: bool) -> Result<(ReplayedReplica, Restart), EventError> {
+fn restart_rebuilt(
+    recorded: &RecordedNode,
+    id: u64,
+    gap: bool,
+) -> Result<(ReplayedReplica, Restart), EventError> {
     let mut begun = Recovery::new(MemLog::default(), recorded.config().limits.quarantine);
     begun.push(rebuild(id))?;
-    if !gap && !leads_to(&begun, recorded) {
+    if !gap && !recovers_to(&begun, recorded) {
         return bad_restart(format!("an empty disk of rebuild {id}, which is not empty"));
     }
-    let (replica, _) = ReplayedReplica::first(recorded)?;
+    let (replica, _) = ReplayedReplica::start_replay(recorded)?;
     Ok((replica, Restart::Rebuilt(id)))
 }
 
@@ -290,7 +296,7 @@ fn has_data(recorded: &RecordedNode) -> bool {
 
 /// Returns the store of a recorded replica. If its content was left out, the protocol applies the log again,
 /// prompted by a made-up heartbeat that commits the applied entries.
-fn store_of(recorded: &RecordedNode) -> Result<MemStore, EventError> {
+fn recorded_store(recorded: &RecordedNode) -> Result<MemStore, EventError> {
     let applied = recorded.applied();
     if has_data(recorded) || applied == EntryId::ZERO {
         return Ok(recorded.store().clone());
@@ -298,7 +304,7 @@ fn store_of(recorded: &RecordedNode) -> Result<MemStore, EventError> {
     let mut effects = Vec::new();
     let quarantine = recorded.store().in_quarantine().to_vec();
     let store = MemStore::new(EntryId::ZERO, StoreData::default(), quarantine);
-    let recovery = recovery_of(recorded)?;
+    let recovery = recorded_disk(recorded)?;
     let mut node: Node<MemLog, MemStore> = recovery.finish(*recorded.config(), store, &mut effects)?;
     let from = node.peers().next().expect("a group has three replicas");
     let message = Message::Append {
@@ -324,7 +330,7 @@ fn store_of(recorded: &RecordedNode) -> Result<MemStore, EventError> {
 }
 
 /// Returns a disk from which a replica would restart in the `recorded` state.
-fn recovery_of(recorded: &RecordedNode) -> Result<Recovery<MemLog>, EventError> {
+fn recorded_disk(recorded: &RecordedNode) -> Result<Recovery<MemLog>, EventError> {
     let mut recovery = Recovery::new(recorded.log().clone(), recorded.config().limits.quarantine);
     recovery.push(Record {
         hard: Some(recorded.hard()),
@@ -333,7 +339,7 @@ fn recovery_of(recorded: &RecordedNode) -> Result<Recovery<MemLog>, EventError> 
     Ok(recovery)
 }
 
-fn leads_to(recovery: &Recovery<MemLog>, recorded: &RecordedNode) -> bool {
+fn recovers_to(recovery: &Recovery<MemLog>, recorded: &RecordedNode) -> bool {
     let (hard, log) = recovery.state();
     // The last entries are compared first: that is fast, and mostly enough.
     hard == recorded.hard() && log.last() == recorded.log().last() && log == recorded.log()

@@ -11,7 +11,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 /// The name of every sent snapshot. Only the receiver's own name for it is recorded.
-const SENT: SnapshotData = SnapshotData::Stored(0);
+const SENT_SNAPSHOT_NAME: SnapshotData = SnapshotData::Stored(0);
 
 #[derive(Clone, Debug, Default)]
 pub struct RewindableStore {
@@ -115,7 +115,7 @@ impl Store for RewindableStore {
     }
 
     fn snapshot(&self) -> SnapshotData {
-        SENT
+        SENT_SNAPSHOT_NAME
     }
 
     fn install(&mut self, applied: EntryId, snapshot: &SnapshotData) {

@@ -73,7 +73,10 @@ impl Disk {
     }
 
     fn replayed(&self, node: u8) -> ModelNode {
-        ReplayedReplica::first(&self.recorded(node)).unwrap().0.node
+        ReplayedReplica::start_replay(&self.recorded(node))
+            .unwrap()
+            .0
+            .node
     }
 }
 
@@ -143,7 +146,7 @@ fn started(disks: [&Disk; REPLICAS]) -> Group {
 /// The replica takes a step that changes nothing, after which its commit index is known.
 fn report_commit(group: &mut Group, node: u8) {
     let nothing = Input::Compact { to: Index::ZERO };
-    group.input(NodeId(node), None, nothing).unwrap();
+    group.replay_input(NodeId(node), None, nothing).unwrap();
 }
 
 /// The node campaigns, and n1 votes for it. It leads, and its barrier is on its own disk.

@@ -25,7 +25,7 @@ fn a_replica_removes_its_data_too_early() {
         (&long, "e1:4", Some(DismissedStaysOut)),
     ] {
         let mut group = started([&long, &long, third]);
-        let found = group.input(NodeId(0), None, removal(at)).err();
+        let found = group.replay_input(NodeId(0), None, removal(at)).err();
         let found = found.map(|error| match error {
             EventError::BrokenProperty(broken) => broken.property,
             error => panic!("{error}"),
@@ -117,7 +117,7 @@ fn the_old_group_commits_without_the_new_one() {
         step(&Correct, &mut leader.node, input, &mut Vec::new());
     }
     let error = group
-        .input(NodeId(0), None, receive(1, Message::Appended { epoch, matched }))
+        .replay_input(NodeId(0), None, receive(1, Message::Appended { epoch, matched }))
         .unwrap_err();
     assert!(
         error
@@ -149,7 +149,7 @@ fn only_a_partition_that_came_later_may_be_missing_after_a_restart() {
         }
         group.process_ended(NodeId(0), false);
         assert_eq!(
-            group.all_done(NodeId(0)).is_ok(),
+            group.check_effects_executed(NodeId(0)).is_ok(),
             may_be_missing,
             "{:?}",
             disk.hard
@@ -195,7 +195,7 @@ fn only_a_stranger_a_removal_or_a_join_shows_that_the_members_have_changed() {
     ] {
         let recorded = Disk::new(0, &[], 0).recorded(0);
         assert_eq!(
-            crate::replica::is_of_move(&input, recorded.config()),
+            crate::replica::shows_member_change(&input, recorded.config()),
             has_moved,
             "{input:?}"
         );
@@ -207,7 +207,7 @@ fn a_replica_that_joins_becomes_a_learner_without_a_fault() {
     let mut group = Group::default();
     group.add(&Disk::new(0, &[], 0).recorded(0)).unwrap();
     group
-        .input(NodeId(0), None, Input::Start(StartFact::Join { start_id: 1 }))
+        .replay_input(NodeId(0), None, Input::Start(StartFact::Join { start_id: 1 }))
         .unwrap();
     assert!(!group.replica(NodeId(0)).unwrap().node.membership().is_voter());
 }

@@ -29,8 +29,8 @@ fn a_replica_that_hears_from_a_gap_may_be_late() {
     group.replicas.replicas[NodeId(2)].as_mut().unwrap().node = leader;
     report_commit(&mut group, 2);
     let read = RequestBody::LinearizableRead { key: "k".into() };
-    let is_compared = |group: &Group, node| match group.asked(NodeId(node), &read) {
-        Asked::Linearizable { after } => after.is_some(),
+    let is_compared = |group: &Group, node| match group.classify_request(NodeId(node), &read) {
+        RequestSummary::Linearizable { after } => after.is_some(),
         other => panic!("{other:?}"),
     };
     assert!(is_compared(&group, 0));
@@ -46,7 +46,7 @@ fn a_replica_that_hears_from_a_gap_may_be_late() {
     let message = Message::Vote { epoch: epoch.next() };
     let from = NodeId(1);
     let input = Input::Receive { from, message };
-    group.input(NodeId(0), None, input).unwrap();
+    group.replay_input(NodeId(0), None, input).unwrap();
     assert!(is_compared(&group, 0));
 }
 
@@ -72,7 +72,7 @@ fn a_store_holds_something_else_than_the_entries_say() {
 /// Otherwise the replica would not be followed any further if the snapshot's content is in a gap.
 #[test]
 fn a_replica_installs_only_a_snapshot_of_its_leader_that_it_lacks() {
-    let (replica, _) = ReplayedReplica::first(&Disk::new(3, &[1, 1], 2).recorded(0)).unwrap();
+    let (replica, _) = ReplayedReplica::start_replay(&Disk::new(3, &[1, 1], 2).recorded(0)).unwrap();
     for (epoch, entries, is_installed) in [(3, 3, true), (3, 2, false), (2, 3, false)] {
         let leader = Disk::new(3, &[1; 3], 0).recorded(1);
         let snapshot = Snapshot {
@@ -83,7 +83,7 @@ fn a_replica_installs_only_a_snapshot_of_its_leader_that_it_lacks() {
         let message = Message::Snapshot { epoch, snapshot };
         let input = Input::Receive { from, message };
         assert_eq!(
-            replica.installs_snapshot(&input).is_some(),
+            replica.snapshot_to_install(&input).is_some(),
             is_installed,
             "{input:?}"
         );
@@ -93,7 +93,7 @@ fn a_replica_installs_only_a_snapshot_of_its_leader_that_it_lacks() {
 #[test]
 fn a_replica_that_has_been_in_an_epoch_had_run_before_the_first_recorded_start() {
     let first = |epoch| {
-        ReplayedReplica::first(&Disk::new(epoch, &[], 0).recorded(0))
+        ReplayedReplica::start_replay(&Disk::new(epoch, &[], 0).recorded(0))
             .unwrap()
             .1
     };
@@ -116,7 +116,7 @@ fn a_vote_that_leaves_before_its_record_is_synced_leaves_the_proved_protocol() {
         group.replica(NodeId(0)).unwrap().rules = rules;
         let (from, epoch, last) = (NodeId(1), Epoch(2), id("e1:1"));
         let message = Message::RequestVote { epoch, last };
-        group.input(NodeId(0), None, Input::Receive { from, message })
+        group.replay_input(NodeId(0), None, Input::Receive { from, message })
     };
     asked(&Correct).unwrap();
     let error = asked(&HoldsNothing).unwrap_err().to_string();

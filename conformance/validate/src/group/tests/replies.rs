@@ -20,23 +20,23 @@ fn partition() -> Group {
 }
 
 /// Which property the reply of a replica breaks.
-fn broken(group: &mut Group, node: u8, asked: Asked, reply: &Reply) -> Option<Property> {
+fn broken(group: &mut Group, node: u8, asked: RequestSummary, reply: &Reply) -> Option<Property> {
     let (replicas, properties) = (&group.replicas, &mut group.properties);
     let replica = replicas.get(NodeId(node)).unwrap();
-    let replied = properties.replied(replica, replicas, asked, reply);
+    let replied = properties.check_reply(replica, replicas, asked, reply);
     replied.err().map(|broken| broken.property)
 }
 
 /// Each reply is that of n0 in the same partition.
-fn assert_broken<const N: usize>(cases: [(Asked, Reply, Option<Property>); N]) {
+fn assert_broken<const N: usize>(cases: [(RequestSummary, Reply, Option<Property>); N]) {
     for (asked, reply, expected) in cases {
         let found = broken(&mut partition(), 0, asked, &reply);
         assert_eq!(found, expected, "{asked:?}: {reply}");
     }
 }
 
-fn write_at(level: AckLevel) -> Asked {
-    Asked::Write {
+fn write_at(level: AckLevel) -> RequestSummary {
+    RequestSummary::Write {
         level,
         write_id: None,
         after: None,
@@ -82,7 +82,8 @@ fn a_write_is_acknowledged_that_has_not_reached_its_level() {
         (leader, written("e3:6"), None),
         (leader, written("e3:9"), Some(LeaderAcksDurable)),
     ]);
-    let [leader, quorum, all] = [AckLevel::Leader, AckLevel::Quorum, AckLevel::All].map(Asked::AwaitLevel);
+    let [leader, quorum, all] =
+        [AckLevel::Leader, AckLevel::Quorum, AckLevel::All].map(RequestSummary::AwaitLevel);
     assert_broken([
         (quorum, written("e3:3"), None),
         (quorum, written("e3:5"), Some(LevelStatusCorrect)),
@@ -112,10 +113,10 @@ fn a_write_is_acknowledged_that_only_the_memory_of_the_leader_has() {
         };
         let from = NodeId(1);
         let input = Input::Receive { from, message };
-        group.input(NodeId(0), None, input).unwrap();
+        group.replay_input(NodeId(0), None, input).unwrap();
         let found = broken(&mut group, 0, write_at(AckLevel::Leader), &written("e1:3"));
         assert_eq!(found, expected);
-        let asked = Asked::AwaitLevel(AckLevel::Leader);
+        let asked = RequestSummary::AwaitLevel(AckLevel::Leader);
         let found = broken(&mut group, 0, asked, &written("e1:3"));
         assert_eq!(found, Some(LevelStatusCorrect), "its own disk is meant");
     }
@@ -177,7 +178,7 @@ fn a_client_gets_another_result_than_its_write_has() {
 
 #[test]
 fn a_write_is_taken_for_the_repetition_of_another_one() {
-    let once = |level, seq| Asked::Write {
+    let once = |level, seq| RequestSummary::Write {
         level,
         write_id: Some((id("e1:1"), seq)),
         after: None,
@@ -200,12 +201,12 @@ fn a_write_is_taken_for_the_repetition_of_another_one() {
 
 #[test]
 fn a_session_misses_what_it_has_seen() {
-    let session = |seen| Asked::Session(id(seen));
+    let session = |seen| RequestSummary::Session(id(seen));
     let page = |at| Reply::Page {
         page: ScanPage::default(),
         at: id(at),
     };
-    let level = Asked::AwaitLevel(AckLevel::All);
+    let level = RequestSummary::AwaitLevel(AckLevel::All);
     assert_broken([
         (session("e0:0"), value("e0:0"), None),
         (session("e1:2"), value("e3:3"), None),
@@ -230,12 +231,12 @@ fn a_client_hears_of_another_fate_than_its_write_has() {
     };
     let wrong = Some(ReportedFatesCorrect);
     assert_broken([
-        (Asked::Other, fate("e0:0", Fate::Committed), None),
-        (Asked::Other, fate("e3:4", Fate::Committed), None),
-        (Asked::Other, fate("e3:5", Fate::Committed), wrong),
-        (Asked::Other, fate("e2:3", Fate::Truncated), None),
-        (Asked::Other, fate("e3:4", Fate::Truncated), wrong),
-        (Asked::Other, fate("e3:5", Fate::Unknown), None),
+        (RequestSummary::Other, fate("e0:0", Fate::Committed), None),
+        (RequestSummary::Other, fate("e3:4", Fate::Committed), None),
+        (RequestSummary::Other, fate("e3:5", Fate::Committed), wrong),
+        (RequestSummary::Other, fate("e2:3", Fate::Truncated), None),
+        (RequestSummary::Other, fate("e3:4", Fate::Truncated), wrong),
+        (RequestSummary::Other, fate("e3:5", Fate::Unknown), None),
     ]);
 }
 
@@ -267,7 +268,7 @@ fn an_operation_has_a_place_before_one_that_had_ended() {
     ] {
         let mut group = partition();
         assert_eq!(broken(&mut group, 0, write_at(level), &written("e3:3")), None);
-        let asked = group.asked(NodeId(0), body);
+        let asked = group.classify_request(NodeId(0), body);
         assert_eq!(broken(&mut group, 0, asked, &reply), expected, "{body}: {reply}");
     }
 }

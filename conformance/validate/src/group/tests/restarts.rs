@@ -35,14 +35,14 @@ fn append(group: &mut Group, from: u8, epoch: u64, prev: &str, new: &str) {
 
 /// n0 takes an input, and appends its record.
 fn take(group: &mut Group, input: Input) {
-    group.input(NodeId(0), None, input).unwrap();
+    group.replay_input(NodeId(0), None, input).unwrap();
     let replica = group.replica(NodeId(0)).unwrap();
     let records = replica.effects.iter().filter_map(|effect| match effect {
         Effect::Persist(record) => Some(Checksum::of(record, &mut Vec::new())),
         _ => None,
     });
     for record in records.collect::<Vec<_>>() {
-        replica.appended(record).unwrap();
+        replica.match_append(record).unwrap();
     }
 }
 
@@ -156,7 +156,7 @@ fn a_replica_comes_back_from_a_gap_without_an_entry_of_its_epoch() {
 fn a_replica_does_not_come_back_with_its_node() {
     let mut group = running();
     group.process_ended(NodeId(0), false);
-    let error = group.all_done(NodeId(0)).unwrap_err().to_string();
+    let error = group.check_effects_executed(NodeId(0)).unwrap_err().to_string();
     assert!(error.contains("has not restarted"), "{error}");
 }
 

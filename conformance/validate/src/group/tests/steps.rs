@@ -15,7 +15,7 @@ pub(super) fn broken(
 ) -> Option<Property> {
     let id = after.id();
     let replica = group.replicas.replicas[id].as_mut().unwrap();
-    let before = Before::of(&replica.node, input);
+    let before = BeforeStep::of(&replica.node, input);
     replica.node = after;
     let (replicas, properties) = (&group.replicas, &mut group.properties);
     let step = StepTaken {
@@ -24,7 +24,7 @@ pub(super) fn broken(
         effects,
         replicas,
     };
-    properties.stepped(&step).err().map(|broken| broken.property)
+    properties.check_step(&step).err().map(|broken| broken.property)
 }
 
 const NOTHING: Input = Input::Resume;
@@ -331,7 +331,7 @@ fn an_acknowledged_write_is_neither_in_the_log_nor_in_quarantine() {
         let mut group = started([&before; REPLICAS]);
         let (replicas, properties) = (&group.replicas, &mut group.properties);
         for at in ["e3:5", "e3:6"].map(id) {
-            let asked = Asked::Write {
+            let asked = RequestSummary::Write {
                 level: AckLevel::Leader,
                 write_id: None,
                 after: None,
@@ -339,7 +339,7 @@ fn an_acknowledged_write_is_neither_in_the_log_nor_in_quarantine() {
             let (copies, outcome) = (1, Outcome::Done);
             let reply = Reply::Written { at, copies, outcome };
             let replica = replicas.get(NodeId(0)).unwrap();
-            properties.replied(replica, replicas, asked, &reply).unwrap();
+            properties.check_reply(replica, replicas, asked, &reply).unwrap();
         }
         group
     };
@@ -417,7 +417,7 @@ fn a_follower_gets_two_expiries() {
 
 #[test]
 fn a_synced_entry_is_a_copy_also_behind_an_unsynced_snapshot() {
-    let (mut replica, _) = ReplayedReplica::first(&Disk::new(1, &[1], 1).recorded(1)).unwrap();
+    let (mut replica, _) = ReplayedReplica::start_replay(&Disk::new(1, &[1], 1).recorded(1)).unwrap();
     let (from, epoch, at) = (NodeId(0), Epoch(1), id("e1:2"));
     let append = Message::Append {
         epoch,
@@ -432,10 +432,12 @@ fn a_synced_entry_is_a_copy_also_behind_an_unsynced_snapshot() {
         state: katakv_core::SnapshotData::Stored(1),
     };
     for message in [append, Message::Snapshot { epoch, snapshot }] {
-        replica.input(None, Input::Receive { from, message }).unwrap();
+        replica
+            .replay_input(None, Input::Receive { from, message })
+            .unwrap();
         replica.append_records();
         assert!(!replica.has_durably(at));
     }
-    replica.input(None, Input::Synced(1)).unwrap();
+    replica.replay_input(None, Input::Synced(1)).unwrap();
     assert!(replica.node.durable() < at.index && replica.has_durably(at) && !replica.has_durably(id("e1:3")));
 }

@@ -60,7 +60,12 @@ fn only_a_gap_explains_a_removal_and_none_makes_it_a_rebuild() {
     for timeline in timelines("a-dismissed-replica-removes-its-data") {
         for (place, (earlier, _)) in timeline.iter().enumerate() {
             for (later, _) in &timeline[place..] {
-                let restart = |gap| ReplayedReplica::first(earlier).unwrap().0.restart(later, gap);
+                let restart = |gap| {
+                    ReplayedReplica::start_replay(earlier)
+                        .unwrap()
+                        .0
+                        .restart(later, gap)
+                };
                 let (_, kind) = restart(true).unwrap();
                 if earlier.membership().is_voter() && !later.membership().is_voter() {
                     assert_eq!(kind, Restart::FirstRecorded);
@@ -77,19 +82,19 @@ fn only_a_gap_explains_a_removal_and_none_makes_it_a_rebuild() {
 fn a_replica_that_was_followed_through_its_removal_restarts_with_its_disk() {
     for timeline in timelines("a-dismissed-replica-removes-its-data") {
         for (place, (recorded, _)) in timeline.iter().enumerate() {
-            let (mut replica, _) = ReplayedReplica::first(&timeline[0].0).unwrap();
+            let (mut replica, _) = ReplayedReplica::start_replay(&timeline[0].0).unwrap();
             let start_id = first_start_id(recorded.id());
             replica
-                .input(None, Input::Start(StartFact::Allow { start_id }))
+                .replay_input(None, Input::Start(StartFact::Allow { start_id }))
                 .unwrap();
             for input in timeline[..=place].iter().filter_map(|(_, input)| input.clone()) {
                 if let Input::Timeout(timer) = input {
                     replica.armed = Some(timer);
                 }
-                replica.input(None, input).unwrap();
+                replica.replay_input(None, input).unwrap();
                 // The disks of this scope sync at once.
                 while replica.append_records() > 0 {
-                    replica.input(None, Input::Synced(1)).unwrap();
+                    replica.replay_input(None, Input::Synced(1)).unwrap();
                 }
             }
             let has_moved = replica.has_moved;
@@ -118,7 +123,7 @@ fn a_rebuild_in_a_gap_is_no_removal() {
     for (earlier, _) in &timelines("a-move-is-finished")[0] {
         let (config, log, store) = (*earlier.config(), MemLog::default(), MemStore::default());
         let rebuilt = katakv_core::recover(config, [rebuild(7)], log, store, &mut Vec::new()).unwrap();
-        let (replica, _) = ReplayedReplica::first(earlier).unwrap();
+        let (replica, _) = ReplayedReplica::start_replay(earlier).unwrap();
         assert_eq!(replica.restart(&rebuilt, true).unwrap().1, Restart::Rebuilt(7));
     }
 }
@@ -134,7 +139,7 @@ fn an_event_log_is_replayed_by_the_rules_of_its_release() {
 #[test]
 fn a_restart_does_not_forget_that_the_members_have_changed() {
     let (recorded, _) = &timelines("a-move-is-finished")[0][0];
-    let (mut replica, _) = ReplayedReplica::first(recorded).unwrap();
+    let (mut replica, _) = ReplayedReplica::start_replay(recorded).unwrap();
     replica.has_moved = true;
     assert!(replica.restart(recorded, false).unwrap().0.has_moved);
 }
