@@ -7,25 +7,26 @@ use std::collections::VecDeque;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The typical write time is computed from this many recent writes. Each of them counts for [`RECENT_FOR`].
-const RECENT: usize = 8;
-const RECENT_FOR: Duration = Duration::from_secs(30);
+/// The typical write time is computed from this many recent writes. Each of them counts for
+/// [`RECENT_WRITE_WINDOW`].
+const RECENT_WRITES: usize = 8;
+const RECENT_WRITE_WINDOW: Duration = Duration::from_secs(30);
 /// For how long the longest write is remembered.
-const LONGEST_FOR: Duration = Duration::from_secs(10);
+const LONGEST_WRITE_WINDOW: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
 pub struct Stopwatch(Mutex<State>);
 
 /// When a write ended, and how long it took.
-type Lap = (Instant, Duration);
+type TimedWrite = (Instant, Duration);
 
 #[derive(Debug, Default)]
 struct State {
     /// When the current write began.
     began: Option<Instant>,
-    recent: VecDeque<Lap>,
+    recent: VecDeque<TimedWrite>,
     /// The candidates for the longest recent write: each write that took longer than all later ones.
-    longest: VecDeque<Lap>,
+    longest: VecDeque<TimedWrite>,
 }
 
 impl Stopwatch {
@@ -50,11 +51,12 @@ impl Stopwatch {
     pub(crate) fn stop(&self) -> Duration {
         let (state, now) = (&mut *self.0.lock(), Instant::now());
         let took = state.began.take().map_or(Duration::ZERO, |began| now - began);
-        if state.recent.len() == RECENT {
+        if state.recent.len() == RECENT_WRITES {
             state.recent.pop_front();
         }
         state.recent.push_back((now, took));
-        let may_be_longest = |(ended, other): &Lap| *other > took && now - *ended < LONGEST_FOR;
+        let may_be_longest =
+            |(ended, other): &TimedWrite| *other > took && now - *ended < LONGEST_WRITE_WINDOW;
         state.longest.retain(may_be_longest);
         state.longest.push_back((now, took));
         took
@@ -72,21 +74,21 @@ impl Stopwatch {
     pub fn times(&self) -> WriteTimes {
         let (state, now) = (self.0.lock(), Instant::now());
         let us = |time: Duration| u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
-        let within = |laps: &VecDeque<Lap>, age: Duration| -> Vec<u64> {
+        let within = |laps: &VecDeque<TimedWrite>, age: Duration| -> Vec<u64> {
             let laps = laps.iter().filter(|(ended, _)| now - *ended < age);
             laps.map(|(_, took)| us(*took)).collect()
         };
         let waiting_us = state.began.map_or(0, |began| us(now - began));
-        let mut recent = within(&state.recent, RECENT_FOR);
+        let mut recent = within(&state.recent, RECENT_WRITE_WINDOW);
         recent.sort_unstable();
         WriteTimes {
             waiting_us,
-            longest_us: within(&state.longest, LONGEST_FOR)
+            longest_us: within(&state.longest, LONGEST_WRITE_WINDOW)
                 .into_iter()
                 .fold(waiting_us, u64::max),
             // Ignore outliers: one fast write must not hide a slow disk, and two slow writes must not make a
             // disk look slow.
-            typical_us: (recent.len() == RECENT).then(|| (recent[1], recent[RECENT - 3])),
+            typical_us: (recent.len() == RECENT_WRITES).then(|| (recent[1], recent[RECENT_WRITES - 3])),
         }
     }
 }
@@ -109,9 +111,9 @@ mod tests {
         let times = stopwatch.times();
         assert_eq!((times.waiting_us, times.longest_us), (0, 900_000));
         assert_eq!(times.typical_us, Some((2000, 6000)));
-        advance(LONGEST_FOR - Duration::from_millis(10)).await;
+        advance(LONGEST_WRITE_WINDOW - Duration::from_millis(10)).await;
         assert_eq!(stopwatch.times().longest_us, 7000);
-        advance(RECENT_FOR).await;
+        advance(RECENT_WRITE_WINDOW).await;
         assert_eq!(stopwatch.times(), WriteTimes::default());
     }
 }

@@ -7,10 +7,10 @@ use super::directory;
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
-const MARKS: [&str; 2] = ["checksum", "CRC-32C"];
+const CHECKSUM_LINE_WORDS: [&str; 2] = ["checksum", "CRC-32C"];
 
 fn checksum_line(text: &str) -> String {
-    let [word, kind] = MARKS;
+    let [word, kind] = CHECKSUM_LINE_WORDS;
     let sum = crc32c::crc32c(text.as_bytes());
     format!("# {word} of the following lines, {kind}: {sum:08x}\n")
 }
@@ -32,7 +32,7 @@ pub fn write(file: &Path, text: &str) -> io::Result<()> {
 pub fn read(file: &Path) -> io::Result<String> {
     let content = super::read_text(file)?;
     let beginning = String::from_iter(content.chars().take(checksum_line("").len()));
-    if !MARKS.iter().any(|mark| beginning.contains(mark)) {
+    if !CHECKSUM_LINE_WORDS.iter().any(|mark| beginning.contains(mark)) {
         return Ok(content);
     }
     match content.split_once('\n') {

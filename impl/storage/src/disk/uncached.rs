@@ -11,7 +11,7 @@ const ALIGNMENT: usize = 4096;
 /// A sync of the log may have to wait behind one read of this size.
 const READ_BYTES: usize = 256 << 10;
 
-pub(crate) struct Uncached {
+pub(crate) struct UncachedReader {
     file: Box<dyn File>,
     bytes_left: u64,
     memory: Vec<u8>,
@@ -19,11 +19,11 @@ pub(crate) struct Uncached {
     unread: Range<usize>,
 }
 
-impl Uncached {
-    pub(crate) fn open(path: &Path) -> io::Result<Uncached> {
+impl UncachedReader {
+    pub(crate) fn open(path: &Path) -> io::Result<UncachedReader> {
         let file = disk().open(path, Mode::Read)?;
         file.bypass_page_cache(ALIGNMENT as u64);
-        Ok(Uncached {
+        Ok(UncachedReader {
             bytes_left: file.metadata()?.bytes,
             file,
             memory: vec![0; READ_BYTES + ALIGNMENT],
@@ -32,9 +32,9 @@ impl Uncached {
     }
 }
 
-impl BufRead for Uncached {
+impl BufRead for UncachedReader {
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
-        let buffer = aligned(&mut self.memory, READ_BYTES);
+        let buffer = aligned_buffer(&mut self.memory, READ_BYTES);
         // The end of the file is not aligned, so some file systems refuse a read there.
         if self.unread.is_empty() && self.bytes_left > 0 {
             self.unread = 0..self.file.read(buffer)?;
@@ -48,7 +48,7 @@ impl BufRead for Uncached {
     }
 }
 
-impl Read for Uncached {
+impl Read for UncachedReader {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let count = self.fill_buf()?.read(buffer)?;
         self.consume(count);
@@ -57,7 +57,7 @@ impl Read for Uncached {
 }
 
 /// Returns `bytes` bytes of `memory` that are aligned for direct I/O. Extends `memory` with zeros if necessary.
-pub(crate) fn aligned(memory: &mut Vec<u8>, bytes: usize) -> &mut [u8] {
+pub(crate) fn aligned_buffer(memory: &mut Vec<u8>, bytes: usize) -> &mut [u8] {
     memory.resize(memory.len().max(bytes + ALIGNMENT), 0);
     let address = memory.as_ptr().addr();
     &mut memory[address.next_multiple_of(ALIGNMENT) - address..][..bytes]

@@ -23,7 +23,7 @@ const UNSORTED_MAX: usize = 1024;
 type Rows<T> = BTreeMap<Slice, Option<T>>;
 
 /// Rows in the engine's encoding, in key order.
-type Encoded<'a> = Box<dyn Iterator<Item = (Slice, Option<Slice>)> + 'a>;
+type EncodedRows<'a> = Box<dyn Iterator<Item = (Slice, Option<Slice>)> + 'a>;
 
 /// The changes of one partition that are not in the engine. A snapshot shares them until the next change.
 #[derive(Clone, Debug, Default)]
@@ -43,7 +43,7 @@ impl PartitionChanges {
     }
 
     /// Returns the changes that are being flushed, unless a snapshot has replaced their generation.
-    pub(super) fn older(&self) -> Option<&Changes> {
+    pub(super) fn flushing_changes(&self) -> Option<&Changes> {
         (self.flushing.position.generation == self.waiting.position.generation).then_some(&self.flushing)
     }
 
@@ -149,7 +149,7 @@ impl Changes {
     }
 
     /// The changed rows of one kind, from the key `from` on.
-    pub(super) fn encoded(&self, partition: Partition, kind: u8, from: Bound<&[u8]>) -> Encoded<'_> {
+    pub(super) fn encoded(&self, partition: Partition, kind: u8, from: Bound<&[u8]>) -> EncodedRows<'_> {
         let generation = self.position.generation;
         let key = move |key: &[u8]| row_key(partition, generation, kind, key);
         match kind {
@@ -170,7 +170,7 @@ fn encoded<'a, T>(
     from: Bound<&[u8]>,
     encode_key: impl Fn(&[u8]) -> Vec<u8> + 'a,
     encode_row: fn(&T) -> Vec<u8>,
-) -> Encoded<'a> {
+) -> EncodedRows<'a> {
     let rows = rows.range::<[u8], _>((from, Bound::Unbounded));
     Box::new(rows.map(move |(key, row)| {
         (

@@ -20,12 +20,12 @@ use tokio::sync::Notify;
 
 /// For how many calls of [`Damage::reread`] a table is still reported after it has become readable again.
 /// This keeps a disk that fails now and then from looking healthy in between.
-const PROBATION: u32 = 5;
+const PROBATION_REREADS: u32 = 5;
 
 /// The faults that reads of the store have met, by partition.
 #[derive(Debug, Default)]
 pub struct Damage {
-    notes: Mutex<Notes>,
+    notes: Mutex<DamageState>,
     /// For each partition, whether a read has failed. Every request checks this flag, so it needs no lock.
     failed_reads: [AtomicBool; PARTITIONS as usize],
     /// Notified when a table has become unreadable.
@@ -37,12 +37,12 @@ pub struct Damage {
 }
 
 #[derive(Debug, Default)]
-struct Notes {
+struct DamageState {
     /// The ids of the damaged tables. `None` stands for damage that names no table, such as a row that cannot
     /// be decoded.
     damaged: BTreeSet<Option<u64>>,
     /// The unreadable tables, by id. Once a table is readable again, its value is the rest of its
-    /// [`PROBATION`].
+    /// [`PROBATION_REREADS`].
     unreadable: BTreeMap<u64, Option<u32>>,
     /// The halted partitions, each with the unreadable table that it waits for, or `None` if it has met
     /// damage.
@@ -69,7 +69,10 @@ impl Damage {
         }
         self.note(&error);
         tracing::error!(%partition, "an entry depends on a key that cannot be read: the replica stops applying, but still logs and votes");
-        self.notes.lock().halted.insert(partition, refused_table(&error));
+        self.notes
+            .lock()
+            .halted
+            .insert(partition, refused_table_id(&error));
         Ok(())
     }
 
@@ -92,7 +95,7 @@ impl Damage {
 
     pub(super) fn note(&self, error: &StoreError) {
         Mechanism::DamageReported.reached();
-        let is_new = match refused_table(error) {
+        let is_new = match refused_table_id(error) {
             Some(table) => {
                 let is_new = self.notes.lock().unreadable.insert(table, None).is_none();
                 self.needs_reread.notify_one();
@@ -132,7 +135,10 @@ impl Damage {
             match read(table) {
                 Ok(()) => {
                     tracing::info!("store/tables/{table} can be read again");
-                    self.notes.lock().unreadable.insert(table, Some(PROBATION));
+                    self.notes
+                        .lock()
+                        .unreadable
+                        .insert(table, Some(PROBATION_REREADS));
                     self.has_reread.notify_one();
                 }
                 Err(error) if error.kind() == io::ErrorKind::InvalidData => {
@@ -203,7 +209,7 @@ impl Damage {
 }
 
 /// The id of the table whose read the operating system has refused, if that is the `error`.
-fn refused_table(error: &StoreError) -> Option<u64> {
+fn refused_table_id(error: &StoreError) -> Option<u64> {
     let table = error.unreadable_table()?;
     table.errno.map(|_| table.id)
 }

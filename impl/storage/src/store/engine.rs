@@ -98,7 +98,7 @@ impl Engine {
     pub(super) fn position(&self, partition: Partition) -> Result<Position, StoreError> {
         let found = self.tree.version().get(&position_key(partition));
         match found.map_err(self.failed("read"))? {
-            Some(row) => codec::decode(&row).map_err(|_| self.damaged(partition)),
+            Some(row) => codec::decode(&row).map_err(|_| self.damaged_partition_error(partition)),
             None => Ok(Position::default()),
         }
     }
@@ -115,7 +115,7 @@ impl Engine {
             .tree
             .version()
             .get(&row_key(partition, generation, VALUE, key));
-        let decode = |row: Slice| decode(&row).ok_or_else(|| self.damaged(partition));
+        let decode = |row: Slice| decode(&row).ok_or_else(|| self.damaged_partition_error(partition));
         found.map_err(self.failed("read"))?.map(decode).transpose()
     }
 
@@ -130,7 +130,7 @@ impl Engine {
         rows.map(move |row| {
             let (key, row) = row.map_err(self.failed("read"))?;
             let entry = quarantined_id(&key).zip(codec::decode(&row).ok());
-            let (id, payload) = entry.ok_or_else(|| self.damaged(partition))?;
+            let (id, payload) = entry.ok_or_else(|| self.damaged_partition_error(partition))?;
             Ok(Entry { id, payload })
         })
     }
@@ -145,7 +145,7 @@ impl Engine {
         self.write(
             changes
                 .iter()
-                .flat_map(|(partition, changes)| rows(*partition, changes))
+                .flat_map(|(partition, changes)| rows_to_flush(*partition, changes))
                 .map(Ok),
         )
     }
@@ -178,11 +178,11 @@ impl Engine {
     /// Merges some tables, if there are too many. Returns whether there may be more to merge.
     pub(super) fn compact(&self) -> Result<bool, StoreError> {
         let compacted = self.tree.compact().map_err(self.failed("compact the store"));
-        compacted.or_else(|error| self.survive(error).map(|()| false))
+        compacted.or_else(|error| self.tolerate_unreadable_table(error).map(|()| false))
     }
 
     /// Notes the `error` of background work if its cause is a table that cannot be read. Any other error is returned.
-    pub(super) fn survive(&self, error: StoreError) -> Result<(), StoreError> {
+    pub(super) fn tolerate_unreadable_table(&self, error: StoreError) -> Result<(), StoreError> {
         if error.unreadable_table().is_none() {
             return Err(error);
         }
@@ -218,7 +218,7 @@ impl Engine {
             && *key < *generations_end(partition)
         {
             let generation = key.get(2..GENERATION_PREFIX_BYTES).and_then(decode_number);
-            let generation = generation.ok_or_else(|| self.damaged(partition))?;
+            let generation = generation.ok_or_else(|| self.damaged_partition_error(partition))?;
             generations.push(generation);
             from = generation_key(partition, generation + 1);
         }
@@ -290,11 +290,11 @@ impl Engine {
     }
 
     /// How many bytes a rewrite may use temporarily: half of the free space.
-    pub(super) fn room(&self) -> u64 {
+    pub(super) fn rewrite_budget_bytes(&self) -> u64 {
         disk().free_bytes(&self.dir).unwrap_or(0) / 2
     }
 
-    pub(super) fn damaged(&self, partition: Partition) -> StoreError {
+    pub(super) fn damaged_partition_error(&self, partition: Partition) -> StoreError {
         let dir = self.dir.clone();
         StoreError::Damaged { dir, partition }
     }
@@ -313,7 +313,7 @@ impl Engine {
 }
 
 /// Returns all rows that a flush writes for one partition, in key order.
-fn rows(partition: Partition, changes: &Changes) -> impl Iterator<Item = (Slice, Option<Slice>)> {
+fn rows_to_flush(partition: Partition, changes: &Changes) -> impl Iterator<Item = (Slice, Option<Slice>)> {
     let position = (
         position_key(partition).into(),
         Some(codec::encode(&changes.position).into()),

@@ -20,7 +20,7 @@ pub enum StoreError {
         match source.kind() {
             io::ErrorKind::Unsupported => "Start the version of the program that wrote it",
             io::ErrorKind::InvalidData => "Check the disk",
-            io::ErrorKind::PermissionDenied => owner::ADVICE,
+            io::ErrorKind::PermissionDenied => owner::PERMISSION_ADVICE,
             _ => "Check the disk and its free space",
         }
     )]
@@ -113,7 +113,7 @@ impl StoreError {
         move |source| StoreError::Engine {
             action,
             dir: dir.to_owned(),
-            source: owner::explained(source, dir),
+            source: owner::explain_permission_error(source, dir),
         }
     }
 }

@@ -24,7 +24,7 @@ impl Shared {
     /// is retried, because nobody knows what the engine has.
     pub(super) fn flush(&self) -> Result<(), Arc<StoreError>> {
         let _one_at_a_time = self.flushing.lock();
-        let _report = ReportPanic(&self.memtable);
+        let _report = PanicReporter(&self.memtable);
         let Some((changes, sync)) = self.memtable.begin_flush()? else {
             return Ok(());
         };
@@ -44,7 +44,10 @@ impl Shared {
 pub(super) async fn run(shared: Arc<Shared>) {
     loop {
         let engine_bytes = shared.engine.tree.version().bytes();
-        shared.memtable.gather(delay(engine_bytes)).await;
+        shared
+            .memtable
+            .wait_for_flush_work(flush_delay(engine_bytes))
+            .await;
         Mechanism::Flush.reached();
         // The measured time includes the wait for another thread's flush.
         shared.stopwatch.start();
@@ -57,14 +60,14 @@ pub(super) async fn run(shared: Arc<Shared>) {
 }
 
 /// How long a small batch of changes waits before it is flushed into an engine of this size.
-pub(super) fn delay(engine_bytes: u64) -> Duration {
+pub(super) fn flush_delay(engine_bytes: u64) -> Duration {
     Duration::from_secs(engine_bytes / BYTES_PER_SECOND_OF_DELAY).clamp(DELAY_MIN, DELAY_MAX)
 }
 
 /// Reports a panic of the engine as a failure, so that the node ends.
-pub(super) struct ReportPanic<'a>(pub(super) &'a Memtable);
+pub(super) struct PanicReporter<'a>(pub(super) &'a Memtable);
 
-impl Drop for ReportPanic<'_> {
+impl Drop for PanicReporter<'_> {
     fn drop(&mut self) {
         if thread::panicking() {
             self.0.fail(StoreError::Panicked);

@@ -3,7 +3,7 @@
 
 use super::Shared;
 use super::error::StoreError;
-use super::flusher::ReportPanic;
+use super::flusher::PanicReporter;
 use katakv_core::Partition;
 use katakv_platform::{DiskWork, disk_latency, sizes};
 use std::sync::Arc;
@@ -43,7 +43,7 @@ impl Shared {
 /// Runs the garbage collector's task, until the engine fails. Garbage that is left is found at the node's
 /// next start.
 pub(super) async fn run(shared: Arc<Shared>, mut garbage: UnboundedReceiver<Garbage>) {
-    let _report = ReportPanic(&shared.memtable);
+    let _report = PanicReporter(&shared.memtable);
     let mut reclaim_at = None;
     let mut not_before = Instant::now();
     // The generations whose removal has met a table that it could not read.
@@ -78,7 +78,7 @@ pub(super) async fn run(shared: Arc<Shared>, mut garbage: UnboundedReceiver<Garb
             () = shared.engine.compaction_due.notified() => compact(&shared),
             () = sleep(READERS_CHECK_INTERVAL), if has_readers => Ok(()),
         };
-        if let Err(error) = collected.or_else(|error| shared.engine.survive(error)) {
+        if let Err(error) = collected.or_else(|error| shared.engine.tolerate_unreadable_table(error)) {
             shared.memtable.fail(error);
         }
         // Yield, so that a node that shuts down can stop the task here.
@@ -102,7 +102,9 @@ pub(super) async fn remove(shared: &Shared, garbage: Garbage) -> Result<(), Stor
     }
     let removals = shared.space.removals.load(Ordering::Relaxed);
     let is_due = match garbage {
-        Garbage::KeysRemoved => shared.is_worth_reclaiming()? && shared.may_fit(shared.engine.room())?,
+        Garbage::KeysRemoved => {
+            shared.is_worth_reclaiming()? && shared.may_fit(shared.engine.rewrite_budget_bytes())?
+        }
         Garbage::DeletedKeys { bytes_max } => shared.may_fit(bytes_max)?,
         Garbage::Generation(..) => true,
     };
@@ -129,7 +131,9 @@ pub(super) async fn remove(shared: &Shared, garbage: Garbage) -> Result<(), Stor
             Ok(())
         }
         Garbage::DeletedKeys { bytes_max } => shared.engine.remove_deleted_keys(bytes_max),
-        Garbage::KeysRemoved if is_due => shared.engine.remove_deleted_keys(shared.engine.room()),
+        Garbage::KeysRemoved if is_due => shared
+            .engine
+            .remove_deleted_keys(shared.engine.rewrite_budget_bytes()),
         Garbage::KeysRemoved => shared.engine.find_dead_ranges(),
     }
 }

@@ -78,9 +78,9 @@ use katakv_core::{Partition, StoreData};
 use katakv_platform::{BackgroundTask, Sizes, sizes};
 use memtable::Memtable;
 use parking_lot::Mutex;
-use snapshot::Pending;
-use space::Space;
-use staging::Gathering;
+use snapshot::PendingSnapshots;
+use space::SpaceUsage;
+use staging::StagingBuffer;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -97,7 +97,7 @@ pub struct Stores {
     shared: Arc<Shared>,
     /// The snapshots and scan views that the driver has yet to fetch. They are not part of `shared`, because
     /// they refer to `shared`, and that cycle would keep the store open forever.
-    pending: Arc<Pending>,
+    pending: Arc<PendingSnapshots>,
     staging: Staging,
     tasks: Vec<BackgroundTask>,
 }
@@ -127,11 +127,11 @@ struct Shared {
     deleted_keys_wait: AtomicBool,
     /// Whether [`Garbage::KeysRemoved`] waits for the garbage collector.
     has_removed_keys: AtomicBool,
-    space: Space,
+    space: SpaceUsage,
     /// How long flushes take.
     stopwatch: Arc<Stopwatch>,
     slow_reads: Arc<SlowReads>,
-    gathering: Gathering,
+    gathering: StagingBuffer,
     /// The highest generation number that has been assigned.
     last_generation: AtomicU64,
     /// See [`Stores::hold`]. Fields drop in order, so this one must follow `engine`.
@@ -227,14 +227,14 @@ impl Stores {
             garbage,
             deleted_keys_wait: AtomicBool::new(false),
             has_removed_keys: AtomicBool::new(false),
-            space: Space::default(),
+            space: SpaceUsage::default(),
             stopwatch: Arc::default(),
             slow_reads: Arc::default(),
-            gathering: Gathering::default(),
+            gathering: StagingBuffer::default(),
             last_generation: AtomicU64::new(last_generation),
             held: Mutex::default(),
         });
-        let pending = Arc::<Pending>::default();
+        let pending = Arc::<PendingSnapshots>::default();
         let mut stores = Stores {
             staging: Staging(Arc::clone(&shared)),
             shared: Arc::clone(&shared),

@@ -31,10 +31,10 @@ impl Stores {
         let mut partitions = BTreeMap::new();
         for partition in Partition::all() {
             let copied =
-                copy(&source, &*target, &[partition.0], &partition_end(partition)).map_err(failed)?;
+                copy_range(&source, &*target, &[partition.0], &partition_end(partition)).map_err(failed)?;
             partitions.insert(partition, copied.map_err(StoreError::engine("read", from)));
         }
-        if copy(&source, &*target, &IDENTITY, &[u8::MAX; 2])
+        if copy_range(&source, &*target, &IDENTITY, &[u8::MAX; 2])
             .map_err(failed)?
             .is_err()
         {
@@ -47,7 +47,12 @@ impl Stores {
 
 /// Copies all rows with keys in `from..end`. If a row is unreadable, copies none and returns the reason as
 /// the inner error.
-fn copy(source: &DamagedTree, target: &dyn Tree, from: &[u8], end: &[u8]) -> io::Result<io::Result<Trust>> {
+fn copy_range(
+    source: &DamagedTree,
+    target: &dyn Tree,
+    from: &[u8],
+    end: &[u8],
+) -> io::Result<io::Result<Trust>> {
     let (rows, trust) = match source.range(from, end) {
         Ok(found) => found,
         Err(error) => return Ok(Err(error)),

@@ -9,11 +9,11 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// A read that takes at least this long counts as slow. A busy processor cannot explain such a delay.
-const SLOW: Duration = Duration::from_millis(100);
+const SLOW_READ_MIN: Duration = Duration::from_millis(100);
 /// The most time that is counted for one read, because the whole process may have been paused.
-const COUNTED_MAX: Duration = Duration::from_secs(1);
+const COUNTED_PER_READ_MAX: Duration = Duration::from_secs(1);
 /// The node counts as unhealthy once its slow reads have taken this much longer than the time between them.
-const EXCESS: Duration = Duration::from_secs(2);
+const UNHEALTHY_EXCESS: Duration = Duration::from_secs(2);
 
 /// Tracks slow reads: by how much their time exceeds the time between them, and when the last one ended.
 #[derive(Debug, Default)]
@@ -23,16 +23,16 @@ impl SlowReads {
     /// Records a read that started at `began` and has just ended.
     pub fn note(&self, began: Instant) {
         let now = Instant::now();
-        if now - began >= SLOW {
+        if now - began >= SLOW_READ_MIN {
             let mut state = self.0.lock();
-            let excess = excess_at(*state, began) + COUNTED_MAX.min(now - began);
-            *state = Some((excess.min(2 * EXCESS), now));
+            let excess = excess_at(*state, began) + COUNTED_PER_READ_MAX.min(now - began);
+            *state = Some((excess.min(2 * UNHEALTHY_EXCESS), now));
         }
     }
 
     /// Whether recent reads have been so slow that the node counts as unhealthy.
     pub fn crawl(&self) -> bool {
-        excess_at(*self.0.lock(), Instant::now()) >= EXCESS
+        excess_at(*self.0.lock(), Instant::now()) >= UNHEALTHY_EXCESS
     }
 }
 
@@ -65,7 +65,7 @@ mod tests {
                 first = first.or(reads.crawl().then_some(count));
             }
             assert_eq!(first, crawl_after, "{read_ms}");
-            advance(EXCESS).await;
+            advance(UNHEALTHY_EXCESS).await;
             assert_eq!(reads.crawl(), first.is_some());
             advance(Duration::from_millis(1)).await;
             assert!(!reads.crawl());

@@ -25,26 +25,26 @@ const GROWING_WASTE_DIVISOR: u64 = 4;
 const OVERWRITTEN_WASTE_DIVISOR: u64 = 3;
 
 /// Tables below this size have too few sampled rows for an estimate.
-const SMALL_BYTES: u64 = 1 << 20;
-/// Tables below [`SMALL_BYTES`] are rewritten if that costs at most this many bytes, one page, for each
-/// removed key.
+const SMALL_TABLES_BYTES: u64 = 1 << 20;
+/// Tables below [`SMALL_TABLES_BYTES`] are rewritten if that costs at most this many bytes, one page, for
+/// each removed key.
 const BYTES_PER_REMOVAL: u64 = 4 << 10;
 
 /// This many removed keys slow a scan down by about a millisecond. Fewer are not worth a flush.
-const SLOWING_REMOVALS: u64 = 4096;
-/// A burst of removals has ended if less than `1 / EBBED_DIVISOR` of them came since the last decision.
-const EBBED_DIVISOR: u64 = 8;
+const SLOW_SCAN_REMOVALS_MIN: u64 = 4096;
+/// A burst of removals has ended if less than `1 / BURST_END_DIVISOR` of them came since the last decision.
+const BURST_END_DIVISOR: u64 = 8;
 
-/// An estimate is hardly ever wrong by more than `1 / ERROR_DIVISOR` of the tables' size.
-const ERROR_DIVISOR: u64 = 16;
+/// An estimate is hardly ever wrong by more than `1 / ESTIMATE_ERROR_DIVISOR` of the tables' size.
+const ESTIMATE_ERROR_DIVISOR: u64 = 16;
 
 #[derive(Debug, Default)]
-pub(super) struct Space {
+pub(super) struct SpaceUsage {
     /// The sample of the tables. Its lock is held while tables are read.
     sample: Mutex<Sample>,
     /// The sizes from the last sample. They have their own lock, because partition workers must not wait for
     /// the disk.
-    sizes: Mutex<Sizes>,
+    sizes: Mutex<SampledSizes>,
     /// The bytes of removed keys at the last decision, if that decision postponed a rewrite. Otherwise 0.
     last_waste: AtomicU64,
     /// How many keys were removed since the last decision.
@@ -54,7 +54,7 @@ pub(super) struct Space {
 }
 
 #[derive(Debug, Default)]
-struct Sizes {
+struct SampledSizes {
     /// The size of the tables on the disk when they were sampled.
     sampled_bytes: u64,
     /// The estimated size of each partition's live rows, before compression.
@@ -69,9 +69,9 @@ impl Shared {
         let has_new = version
             .update_sample(&mut sample)
             .map_err(self.engine.failed("read"))?;
-        let mut sizes = Sizes {
+        let mut sizes = SampledSizes {
             sampled_bytes: version.bytes(),
-            ..Sizes::default()
+            ..SampledSizes::default()
         };
         for row in sample.rows().filter(|row| row.state == RowState::Live) {
             if let Some(partition) = partition_of(&row.key) {
@@ -93,11 +93,11 @@ impl Shared {
 
     /// Whether removed keys take so much space that the tables should be rewritten now.
     pub(super) fn is_worth_reclaiming(&self) -> Result<bool, StoreError> {
-        let waste = self.estimate(RowState::Removed)?;
+        let waste = self.estimate_bytes(RowState::Removed)?;
         let bytes = self.engine.tree.version().bytes();
         let has_grown = self.space.last_waste.swap(0, Ordering::Relaxed) < waste;
         let removals = self.space.removals.swap(0, Ordering::Relaxed);
-        if bytes < SMALL_BYTES.min(removals.saturating_mul(BYTES_PER_REMOVAL)) {
+        if bytes < SMALL_TABLES_BYTES.min(removals.saturating_mul(BYTES_PER_REMOVAL)) {
             return Ok(true);
         }
         if waste + self.space.sample.lock().bytes(RowState::Overwritten) >= bytes / OVERWRITTEN_WASTE_DIVISOR
@@ -120,10 +120,10 @@ impl Shared {
     /// Each flush brings a compaction closer. So this waits for the end of a burst, and for nine calls under steady removals.
     pub(super) fn do_removals_slow_scans(&self, recent: u64) -> bool {
         let all = self.space.earlier_removals.fetch_add(recent, Ordering::Relaxed) + recent;
-        if all < SLOWING_REMOVALS {
+        if all < SLOW_SCAN_REMOVALS_MIN {
             return false;
         }
-        let has_ebbed = recent * EBBED_DIVISOR < all;
+        let has_ebbed = recent * BURST_END_DIVISOR < all;
         if has_ebbed {
             self.space.earlier_removals.store(0, Ordering::Relaxed);
         } else {
@@ -135,12 +135,13 @@ impl Shared {
     /// Returns `false` only if the rows that a rewrite would keep clearly take more than `bytes_max`.
     pub(super) fn may_fit(&self, bytes_max: u64) -> Result<bool, StoreError> {
         let bytes = self.engine.tree.version().bytes();
-        Ok(bytes <= bytes_max || self.estimate(RowState::Live)? <= bytes_max + bytes / ERROR_DIVISOR)
+        Ok(bytes <= bytes_max
+            || self.estimate_bytes(RowState::Live)? <= bytes_max + bytes / ESTIMATE_ERROR_DIVISOR)
     }
 
     /// Estimates the bytes of the rows in this `state`. Changes in the memtable are counted without flushing
     /// them, because each flush brings the next compaction closer, and that rewrites cold data.
-    fn estimate(&self, state: RowState) -> Result<u64, StoreError> {
+    fn estimate_bytes(&self, state: RowState) -> Result<u64, StoreError> {
         loop {
             for row in self.space.sample.lock().rows_mut() {
                 if row.state != RowState::Removed {

@@ -32,7 +32,7 @@ pub struct Staging(pub(super) Arc<Shared>);
 /// Received items that are not on the disk yet, by partition and generation. They are written as tables of
 /// their own, and bypass the memtable.
 #[derive(Debug, Default)]
-pub(super) struct Gathering(Mutex<BTreeMap<(Partition, u64), Items>>);
+pub(super) struct StagingBuffer(Mutex<BTreeMap<(Partition, u64), Items>>);
 
 impl Staging {
     /// Begins a generation and returns its number.
@@ -75,7 +75,8 @@ impl Staging {
         // If the read fails on an unreadable table, write the receipt anyway. A second receipt does no harm,
         // and this node may be needed for a majority.
         let has_receipt = self.0.engine.has_receipt(partition, generation);
-        let has_receipt = has_receipt.or_else(|error| self.0.engine.survive(error).map(|()| false))?;
+        let has_receipt =
+            has_receipt.or_else(|error| self.0.engine.tolerate_unreadable_table(error).map(|()| false))?;
         let receipt = (!has_receipt).then_some(receipt);
         let rows = rest.iter().flat_map(Items::iter).chain(receipt);
         self.0.engine.stage(partition, generation, rows)

@@ -15,7 +15,7 @@ use std::io;
 
 use super::format::{self, Layout};
 use crate::disk::File;
-use crate::disk::uncached::aligned;
+use crate::disk::uncached::aligned_buffer;
 use katakv_platform::Mechanism;
 
 const BLOCK_BYTES: usize = format::BLOCK_BYTES as usize;
@@ -65,7 +65,7 @@ impl BlockWriter {
     /// Appends `bytes` with one write.
     pub(super) fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
         let used = self.partial.len() + bytes.len();
-        let blocks = aligned(&mut self.memory, used.next_multiple_of(self.block_bytes));
+        let blocks = aligned_buffer(&mut self.memory, used.next_multiple_of(self.block_bytes));
         blocks[..self.partial.len()].copy_from_slice(&self.partial);
         blocks[self.partial.len()..used].copy_from_slice(bytes);
         blocks[used..].fill(0);
@@ -87,7 +87,8 @@ impl BlockWriter {
         let mut memory = vec![0; bytes.min(ZEROS_BYTES as u64) as usize + BLOCK_BYTES];
         for offset in (0..bytes).step_by(ZEROS_BYTES) {
             let length = (bytes - offset).min(ZEROS_BYTES as u64) as usize;
-            self.file.write_all_at(aligned(&mut memory, length), offset)?;
+            self.file
+                .write_all_at(aligned_buffer(&mut memory, length), offset)?;
         }
         Ok(())
     }

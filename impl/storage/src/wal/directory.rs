@@ -41,7 +41,7 @@ impl Directory {
     }
 
     /// Returns this directory, set to accept only segments of the older `format`.
-    pub(super) fn of_format(self, format: u32) -> Directory {
+    pub(super) fn accepting_only_format(self, format: u32) -> Directory {
         let formats = format..=format;
         Directory { formats, ..self }
     }
@@ -65,7 +65,7 @@ pub(super) fn segment_path(dir: &Path, segment: u64) -> PathBuf {
 }
 
 /// The numbers of the segments in `dir`, ascending. The fence and files with other names are ignored.
-pub(super) fn segments(dir: &Path) -> Result<Vec<u64>, WalError> {
+pub(super) fn segment_numbers(dir: &Path) -> Result<Vec<u64>, WalError> {
     let mut segments = Vec::new();
     for path in disk().list(dir).map_err(WalError::io("list", dir))? {
         let name = path.file_name().unwrap_or_default();

@@ -26,7 +26,7 @@ pub enum WalError {
         "cannot {action} {}: {source}. {}",
         file.display(),
         match source.kind() {
-            io::ErrorKind::PermissionDenied => owner::ADVICE,
+            io::ErrorKind::PermissionDenied => owner::PERMISSION_ADVICE,
             io::ErrorKind::InvalidData => "Check the disk",
             _ => "Check the disk and its free space before starting again",
         }
@@ -135,7 +135,7 @@ impl WalError {
         move |source| WalError::Io {
             action,
             file: file.to_owned(),
-            source: owner::explained(source, file),
+            source: owner::explain_permission_error(source, file),
         }
     }
 

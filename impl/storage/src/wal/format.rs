@@ -108,7 +108,7 @@ impl Layout {
 /// Returns the value that replaces the segment's number in the CRC of a seal. A seal is an empty record with
 /// the next lsn, which says that all records before it are synced. Its different CRC keeps it from being
 /// taken for a record.
-pub(super) fn seals_of(segment: u64) -> u64 {
+pub(super) fn seal_crc_seed(segment: u64) -> u64 {
     !segment
 }
 
@@ -210,7 +210,7 @@ impl<'a> Record<'a> {
 
     /// Decodes the record `lsn` that follows the offset `end`, and returns it with its offset. The record
     /// begins at `end`, or at the next block boundary.
-    pub(super) fn following(
+    pub(super) fn decode_next(
         content: &'a [u8],
         end: usize,
         segment: u64,

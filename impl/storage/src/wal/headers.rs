@@ -9,19 +9,19 @@ use super::error::WalError;
 use super::format::{
     HEADER_BYTES, Header, IDENTITY_AT, Identity, Lsn, Record, SEGMENT_AT, VERSION_AT, used_bytes,
 };
-use super::newest::{Newest, list_segments};
+use super::newest::{NewestSegment, list_segments};
 use crate::disk::{Mode, disk};
 
 /// The format of a segment, and its header.
-type Versioned = (u32, Header);
+type VersionedHeader = (u32, Header);
 
 /// The segments of a log, without gaps, from the oldest remaining one to the newest.
 pub(super) struct Segments {
     /// The format version and the header of each segment, oldest first.
-    pub headers: Vec<Versioned>,
+    pub headers: Vec<VersionedHeader>,
     /// The number of a last segment that was created and has no header.
     pub headerless: Option<u64>,
-    pub newest: Option<Newest>,
+    pub newest: Option<NewestSegment>,
 }
 
 pub(super) fn read_all(directory: &Directory, identity: Identity) -> Result<Segments, WalError> {

@@ -20,33 +20,33 @@ const COMMENT: &str = "# The number of the log's newest segment, and its size. D
 
 /// The content of the file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Newest {
+pub(super) struct NewestSegment {
     pub number: u64,
     /// The size to which the segment was preallocated.
     bytes: u64,
 }
 
-impl Newest {
-    pub(super) fn of(segment: &Segment) -> Newest {
-        Newest {
+impl NewestSegment {
+    pub(super) fn of(segment: &Segment) -> NewestSegment {
+        NewestSegment {
             number: segment.number,
             bytes: disk().preallocated(segment.bytes),
         }
     }
 
     /// Reads the file `newest` in `dir`. Returns `None` if the file does not exist.
-    pub(super) fn read(dir: &Path) -> Result<Option<Newest>, WalError> {
+    pub(super) fn read(dir: &Path) -> Result<Option<NewestSegment>, WalError> {
         let file = dir.join(FILE);
-        let parse = |text: String| Newest::parse(&text).ok_or(ErrorKind::InvalidData.into());
+        let parse = |text: String| NewestSegment::parse(&text).ok_or(ErrorKind::InvalidData.into());
         match small_file::read(&file).and_then(parse) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
             read => read.map(Some).map_err(WalError::io("read", &file)),
         }
     }
 
-    fn parse(text: &str) -> Option<Newest> {
+    fn parse(text: &str) -> Option<NewestSegment> {
         let (number, bytes) = text.lines().last()?.split_once(' ')?;
-        Some(Newest {
+        Some(NewestSegment {
             number: number.parse().ok()?,
             bytes: bytes.parse().ok()?,
         })
@@ -62,9 +62,9 @@ impl Newest {
 
 /// Returns the numbers of the segments in `dir`, and what `newest` says. Fails if the numbers have a gap, or if
 /// the newest segment is missing or too short. This reads no segment and needs no lock.
-pub(super) fn list_segments(dir: &Path) -> Result<(Vec<u64>, Option<Newest>), WalError> {
-    let newest = Newest::read(dir)?;
-    let numbers = directory::segments(dir)?;
+pub(super) fn list_segments(dir: &Path) -> Result<(Vec<u64>, Option<NewestSegment>), WalError> {
+    let newest = NewestSegment::read(dir)?;
+    let numbers = directory::segment_numbers(dir)?;
     let missing = |number| WalError::MissingSegment {
         file: segment_path(dir, number),
     };
@@ -74,12 +74,12 @@ pub(super) fn list_segments(dir: &Path) -> Result<(Vec<u64>, Option<Newest>), Wa
     {
         return Err(missing(before + 1));
     }
-    if let Some(Newest { number, bytes }) = newest {
+    if let Some(NewestSegment { number, bytes }) = newest {
         let file = segment_path(dir, number);
         if numbers.contains(&number) {
             let found = disk().metadata(&file).map_err(WalError::io("read", &file))?.bytes;
             if found < bytes {
-                return Err(truncated(&file, found));
+                return Err(truncation_error(&file, found));
             }
         } else if numbers.last().is_none_or(|last| *last < number) {
             return Err(missing(number));
@@ -88,7 +88,7 @@ pub(super) fn list_segments(dir: &Path) -> Result<(Vec<u64>, Option<Newest>), Wa
     Ok((numbers, newest))
 }
 
-pub(super) fn truncated(file: &Path, bytes: u64) -> WalError {
+pub(super) fn truncation_error(file: &Path, bytes: u64) -> WalError {
     let why = format!("the segment was truncated to {bytes} bytes");
     WalError::io("read", file)(io::Error::new(ErrorKind::InvalidData, why))
 }

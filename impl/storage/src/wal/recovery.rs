@@ -7,13 +7,13 @@ use std::path::{Path, PathBuf};
 use super::directory::{Directory, segment_path};
 use super::error::{DamagedPart, ReplayError, WalError};
 use super::format::{
-    HEADER_BYTES, Header, Identity, Lsn, RECORD_HEADER_BYTES, Record, VERSION, VERSION_2, seals_of,
+    HEADER_BYTES, Header, Identity, Lsn, RECORD_HEADER_BYTES, Record, VERSION, VERSION_2, seal_crc_seed,
     used_bytes,
 };
 use super::headers::{self, Segments};
-use super::newest::{Newest, list_segments};
+use super::newest::{NewestSegment, list_segments};
 use crate::disk::disk;
-use crate::disk::uncached::Uncached;
+use crate::disk::uncached::UncachedReader;
 
 /// What [`Wal::open`](super::Wal::open) found.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -53,7 +53,7 @@ pub(super) struct Scan {
     /// The number of a last segment that was created and has no header.
     pub headerless: Option<u64>,
     /// What the file `newest` says, if the log has one.
-    pub newest: Option<Newest>,
+    pub newest: Option<NewestSegment>,
 }
 
 /// The last segment: what was read, and what to repair.
@@ -101,10 +101,10 @@ pub(super) fn scan(
             continue;
         }
         let used = used_bytes(&content);
-        let seal = Record::following(
+        let seal = Record::decode_next(
             &content,
             prefix.end,
-            seals_of(header.segment),
+            seal_crc_seed(header.segment),
             prefix.last_lsn.next(),
         );
         let is_sealed =
@@ -159,7 +159,7 @@ pub(crate) fn closed_segments(dir: &Path) -> Result<Vec<(u64, PathBuf)>, WalErro
 pub(crate) fn verify_closed(dir: &Path, number: u64, identity: Identity) -> Result<(), WalError> {
     let [file, next] = [number, number + 1].map(|number| segment_path(dir, number));
     let mut content = Vec::with_capacity(disk().metadata(&file).map_or(0, |file| file.bytes as usize));
-    let read = Uncached::open(&file).and_then(|mut file| file.read_to_end(&mut content));
+    let read = UncachedReader::open(&file).and_then(|mut file| file.read_to_end(&mut content));
     read.map_err(WalError::io("read", &file))?;
     let (_, header) = Header::decode(&content).ok_or_else(|| WalError::damaged_header(file.clone()))?;
     let header = headers::check(file.clone(), header, number, identity)?;
@@ -191,7 +191,7 @@ fn replay_segment(
     };
     loop {
         let Some((at, record)) =
-            Record::following(content, prefix.end, header.segment, prefix.last_lsn.next())
+            Record::decode_next(content, prefix.end, header.segment, prefix.last_lsn.next())
         else {
             return Ok(prefix);
         };
@@ -245,7 +245,7 @@ fn classify_tail(
         )
     };
     if after(segment)
-        .chain(after(seals_of(segment)))
+        .chain(after(seal_crc_seed(segment)))
         .any(|record| record.synced_through >= lost)
     {
         return Err(damaged_record(file, prefix));

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::directory::{Directory, segment_path, segments};
+use super::directory::{Directory, segment_numbers, segment_path};
 use super::error::{ReplayError, WalError};
 use super::format::{HEADER_BYTES, Header, Identity, Layout, Lsn, VERSION, VERSION_2};
 use super::{ScannedLog, Wal, headers, newest, recovery};
@@ -34,7 +34,7 @@ impl Wal {
     pub fn exists(dir: &Path) -> Result<bool, WalError> {
         // If the folder exists but cannot be listed, fail instead of reporting that there is no log.
         let numbers = if directory::exists(dir) {
-            segments(dir)?
+            segment_numbers(dir)?
         } else {
             Vec::new()
         };
@@ -59,7 +59,7 @@ impl Wal {
         dir: &Path,
         replay: impl FnMut(Lsn, u8, &[u8]) -> Result<(), ReplayError>,
     ) -> Result<(Identity, impl Sized + 'static), WalError> {
-        let directory = Directory::open(dir)?.of_format(1);
+        let directory = Directory::open(dir)?.accepting_only_format(1);
         let identity = headers::identity(&directory)?;
         recovery::scan(&directory, identity, replay)?;
         Ok((identity, directory))
@@ -89,7 +89,7 @@ impl ScannedLog {
                 .metadata(&path(tail.number - 1))
                 .is_ok_and(|previous| previous.bytes == bytes);
         if tail.is_open_ended && !is_as_configured && !is_as_previous {
-            return Err(newest::truncated(&path(tail.number), bytes));
+            return Err(newest::truncation_error(&path(tail.number), bytes));
         }
 
         let has_records = tail.kept.len() > HEADER_BYTES;

@@ -14,7 +14,7 @@ use std::thread;
 use std::time::Duration;
 
 /// The name prefix of a correction that was proven from the table's content.
-const PROVEN: &str = "proven";
+const PROVEN_PREFIX: &str = "proven";
 /// The name prefix that release 0.7.0 reads. That release also saves such a file for damaged tables, so the
 /// file proves nothing.
 const PREFIX_OF_0_7_0: &str = "checksum";
@@ -35,14 +35,14 @@ pub struct Correction {
 
 impl Correction {
     fn path(&self, kind: &str) -> PathBuf {
-        self.dir.join(name(kind, self.listed, self.actual))
+        self.dir.join(file_name(kind, self.listed, self.actual))
     }
 
     pub(super) fn is_proven(&self) -> io::Result<bool> {
         if UNSAVED.lock().contains(self) {
             return Ok(true);
         }
-        fs::exists(self.path(PROVEN))
+        fs::exists(self.path(PROVEN_PREFIX))
     }
 
     pub(super) fn is_known_to_0_7_0(&self) -> io::Result<bool> {
@@ -71,29 +71,30 @@ impl Correction {
     /// Creates a file under each of the two prefixes, so that the node can be downgraded to 0.7.0.
     fn write(&self) -> io::Result<()> {
         File::create(self.path(PREFIX_OF_0_7_0))?;
-        File::create(self.path(PROVEN))?;
-        directory::sync_name(&self.path(PROVEN))
+        File::create(self.path(PROVEN_PREFIX))?;
+        directory::sync_name(&self.path(PROVEN_PREFIX))
     }
 }
 
-fn name(kind: &str, listed: u128, actual: u128) -> String {
+fn file_name(kind: &str, listed: u128, actual: u128) -> String {
     format!("{kind}-{listed:032x}-is-{actual:032x}")
 }
 
 /// Returns the `listed` checksum from the name of a correction, or `None` if `file` is not exactly such a
 /// name.
-fn listed_in(file: &str) -> Option<u128> {
+fn parse_listed_checksum(file: &str) -> Option<u128> {
     let (kind, checksums) = file.split_once('-')?;
     let (listed, actual) = checksums.split_once("-is-")?;
     let [listed, actual] = [listed, actual].map(|digits| u128::from_str_radix(digits, 16).ok());
-    ([PROVEN, PREFIX_OF_0_7_0].contains(&kind) && file == name(kind, listed?, actual?)).then_some(listed?)
+    ([PROVEN_PREFIX, PREFIX_OF_0_7_0].contains(&kind) && file == file_name(kind, listed?, actual?))
+        .then_some(listed?)
 }
 
 /// The corrections in `dir` whose tables are no longer in the `tree`.
-pub(super) fn obsolete(dir: &Path, tree: &AnyTree) -> io::Result<Vec<PathBuf>> {
+pub(super) fn obsolete_files(dir: &Path, tree: &AnyTree) -> io::Result<Vec<PathBuf>> {
     let version = tree.current_version();
     let in_use = Vec::from_iter(version.iter_tables().map(|table| table.checksum().into_u128()));
-    let mut names = unlisted::names(dir)?;
-    names.retain(|name| listed_in(name).is_some_and(|listed| !in_use.contains(&listed)));
+    let mut names = unlisted::file_names(dir)?;
+    names.retain(|name| parse_listed_checksum(name).is_some_and(|listed| !in_use.contains(&listed)));
     Ok(names.iter().map(|name| dir.join(name)).collect())
 }

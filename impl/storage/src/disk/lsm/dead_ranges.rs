@@ -16,7 +16,7 @@ use std::sync::atomic::AtomicU64;
 
 /// A range is remembered once a read has stepped over this many removed rows in it. A jump costs about as
 /// much as those steps.
-pub(super) const REMOVED_MIN: usize = 256;
+pub(super) const REMOVED_ROWS_MIN: usize = 256;
 
 #[derive(Clone)]
 pub(super) struct DeadRange {

@@ -30,17 +30,17 @@ pub fn is_transient(error: &io::Error) -> bool {
 }
 
 /// For `map_err`: puts the name of `file` into an error that shows damage.
-pub(super) fn in_file(file: &Path) -> impl Fn(io::Error) -> io::Error {
+pub(super) fn add_file_name(file: &Path) -> impl Fn(io::Error) -> io::Error {
     move |error| {
         if is_damage(&error) {
-            damaged(file.display())
+            damage_error(file.display())
         } else {
             error
         }
     }
 }
 
-pub(super) fn damaged(what: impl Display) -> io::Error {
+pub(super) fn damage_error(what: impl Display) -> io::Error {
     io::Error::new(InvalidData, format!("{what} is missing or damaged"))
 }
 
@@ -51,7 +51,7 @@ pub(crate) fn is_unreadable(error: &io::Error) -> bool {
 }
 
 /// For `map_err` on a read of `table`: see [`read_error`].
-pub(super) fn in_table(table: &Table) -> impl Fn(lsm_tree::Error) -> io::Error {
+pub(super) fn map_read_error(table: &Table) -> impl Fn(lsm_tree::Error) -> io::Error {
     |error| {
         let error = match error {
             // Linux cuts a read short before a page that it cannot read, and `lsm-tree` takes that for the end of the file.
@@ -109,7 +109,7 @@ pub(crate) fn unreadable_table(error: &io::Error) -> Option<&UnreadableTable> {
     error.get_ref()?.downcast_ref()
 }
 
-pub(super) fn ensure(is_intact: bool) -> io::Result<()> {
+pub(super) fn ensure_intact(is_intact: bool) -> io::Result<()> {
     is_intact.then_some(()).ok_or(InvalidData.into())
 }
 

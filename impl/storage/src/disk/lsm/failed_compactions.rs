@@ -4,8 +4,8 @@
 //! damaged table, every compaction of that table would fail. But new tables still have to be merged, or reads would get
 //! slower with each flush. So they are merged in a level above the damaged table, and the levels below stay as they are.
 
-use super::error::{in_table, is_transient, unreadable_table};
-use super::{LsmTree, NEW_TABLES, NO_READERS, TABLE_BYTES};
+use super::error::{is_transient, map_read_error, unreadable_table};
+use super::{LsmTree, NEW_TABLES_PER_MERGE, NO_READERS, TABLE_BYTES};
 use lsm_tree::compaction::{CompactionStrategy, MoveDown, PullDown};
 use lsm_tree::{AbstractTree, Table};
 use std::io::ErrorKind::{FileTooLarge, QuotaExceeded, StorageFull};
@@ -36,7 +36,7 @@ impl LsmTree {
         if is_transient(error) || matches!(error.kind(), StorageFull | QuotaExceeded | FileTooLarge) {
             return Ok(());
         }
-        let damage = version.iter_tables().find_map(damage_in);
+        let damage = version.iter_tables().find_map(first_read_error);
         *self.damaged.lock() = damage.as_ref().and_then(unreadable_table).map(|table| table.id);
         damage.map_or(Ok(()), Err)
     }
@@ -52,7 +52,8 @@ impl LsmTree {
     /// it if the fault is gone. The caller holds `compacting`.
     pub(super) fn damaged_level(&self) -> Option<usize> {
         let mut damaged = self.damaged.lock();
-        let is_still_damaged = |table: &Table| Some(table.id()) == *damaged && damage_in(table).is_some();
+        let is_still_damaged =
+            |table: &Table| Some(table.id()) == *damaged && first_read_error(table).is_some();
         let version = self.tree.current_version();
         let level = version
             .iter_levels()
@@ -64,13 +65,13 @@ impl LsmTree {
     /// Merges the new tables of an impaired tree, if there are enough. The caller holds `compacting`.
     pub(super) fn compact_above_damage(&self) -> io::Result<()> {
         let version = self.tree.current_version();
-        if version.l0().run_count() < NEW_TABLES.into() {
+        if version.l0().run_count() < NEW_TABLES_PER_MERGE.into() {
             return Ok(());
         }
         let Some(damaged_level) = self.damaged_level() else {
             // The node has restarted, or the table is readable again. A rewrite finds the damage, or ends the impairment.
             return match self.is_impaired() {
-                true => self.compact_by(|| self.tree.major_compact(TABLE_BYTES, NO_READERS)),
+                true => self.run_checked_compaction(|| self.tree.major_compact(TABLE_BYTES, NO_READERS)),
                 false => Ok(()),
             };
         };
@@ -86,14 +87,14 @@ impl LsmTree {
             level if level == usize::from(next) => Arc::new(PullDown(0, next - 1)),
             _ => Arc::new(PullDown(0, next)),
         };
-        self.compact_by(|| self.tree.compact(strategy, NO_READERS))
+        self.run_checked_compaction(|| self.tree.compact(strategy, NO_READERS))
     }
 }
 
 /// Reads `table` as a compaction does, and returns the first error.
-fn damage_in(table: &Table) -> Option<io::Error> {
+fn first_read_error(table: &Table) -> Option<io::Error> {
     let read = table
         .scan()
         .and_then(|mut rows| rows.try_for_each(|row| row.map(drop)));
-    Some(in_table(table)(read.err()?))
+    Some(map_read_error(table)(read.err()?))
 }

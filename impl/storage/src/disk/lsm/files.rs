@@ -4,12 +4,12 @@
 //! verify the manifest's checksum, and removes every table that the manifest does not list, so one flipped bit
 //! could lose data without an error. And its errors name no file.
 
-use super::error::{ensure, in_file};
+use super::error::{add_file_name, ensure_intact};
 use super::manifest::{Manifest, has_journal};
 use super::short_writes::Mismatch;
 use super::table_file::{TableFile, checksum_of};
 use crate::disk::Depth;
-use crate::disk::uncached::Uncached;
+use crate::disk::uncached::UncachedReader;
 use std::path::Path;
 use std::{fs, io};
 
@@ -27,7 +27,7 @@ pub(in crate::disk) fn check(dir: &Path, depth: Depth) -> io::Result<()> {
             Depth::Trailers if table.is_untouched() => table.check_trailer(),
             Depth::Trailers | Depth::Contents => check_content(&table, depth),
         };
-        checked.map_err(in_file(&table.path()))?;
+        checked.map_err(add_file_name(&table.path()))?;
     }
     Ok(())
 }
@@ -43,15 +43,15 @@ fn check_content(table: &TableFile, depth: Depth) -> io::Result<()> {
         );
         return Ok(());
     }
-    ensure(mismatch.prove().is_some())
+    ensure_intact(mismatch.prove().is_some())
 }
 
 /// Reads the whole `table` from the disk, and verifies it against the checksum in the manifest. Returns `None` if the
 /// table is intact, and fails if a block is damaged.
 pub(crate) fn verify(table: &TableFile) -> io::Result<Option<Mismatch>> {
-    let actual = checksum_of(Uncached::open(&table.path())?)?;
+    let actual = checksum_of(UncachedReader::open(&table.path())?)?;
     if actual == table.checksum {
         return Ok(None);
     }
-    Mismatch::of(table, actual)
+    Mismatch::examine(table, actual)
 }

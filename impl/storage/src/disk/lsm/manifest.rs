@@ -6,8 +6,8 @@
 //!   tables/<id>  see `table_file.rs`
 //! ```
 
-use super::error::{damaged, in_file, is_damage};
-use super::table_file::{TableFile, next};
+use super::error::{add_file_name, damage_error, is_damage};
+use super::table_file::{TableFile, read_array};
 use std::fs::{self, File};
 use std::io::{self, ErrorKind::InvalidData};
 use std::path::{Path, PathBuf};
@@ -32,8 +32,9 @@ impl Manifest {
             return Err(io::ErrorKind::Unsupported.into());
         }
         let current = dir.join("current");
-        let fields = File::open(&current).and_then(|mut file| Ok((next(&mut file)?, next(&mut file)?)));
-        let (number, checksum) = fields.map_err(in_file(&current))?;
+        let fields =
+            File::open(&current).and_then(|mut file| Ok((read_array(&mut file)?, read_array(&mut file)?)));
+        let (number, checksum) = fields.map_err(add_file_name(&current))?;
         let file = dir.join(format!("v{}", u64::from_le_bytes(number)));
         match fs::read(&file) {
             Ok(content) if xxh3_128(&content) == u128::from_le_bytes(checksum) => {
@@ -41,7 +42,7 @@ impl Manifest {
                 Ok(Manifest { file, runs })
             }
             Err(error) if !is_damage(&error) => Err(error),
-            _ => Err(damaged(format_args!(
+            _ => Err(damage_error(format_args!(
                 "{} or {}",
                 file.display(),
                 current.display()
@@ -59,14 +60,14 @@ fn listed_runs(manifest: &Path, content: &[u8]) -> io::Result<Vec<Vec<TableFile>
     let section = sections.toc().section(b"tables").ok_or(InvalidData)?;
     let list = &mut content.get(section.pos() as usize..).ok_or(InvalidData)?;
     let mut runs = Vec::new();
-    for _level in 0..u8::from_le_bytes(next(list)?) {
-        for _run in 0..u8::from_le_bytes(next(list)?) {
+    for _level in 0..u8::from_le_bytes(read_array(list)?) {
+        for _run in 0..u8::from_le_bytes(read_array(list)?) {
             let mut run = Vec::new();
-            for _table in 0..u32::from_le_bytes(next(list)?) {
-                let id = u64::from_le_bytes(next(list)?);
-                let _kind_of_checksum: [u8; 1] = next(list)?;
-                let checksum = u128::from_le_bytes(next(list)?);
-                let _sequence_number: [u8; 8] = next(list)?;
+            for _table in 0..u32::from_le_bytes(read_array(list)?) {
+                let id = u64::from_le_bytes(read_array(list)?);
+                let _kind_of_checksum: [u8; 1] = read_array(list)?;
+                let checksum = u128::from_le_bytes(read_array(list)?);
+                let _sequence_number: [u8; 8] = read_array(list)?;
                 let manifest = manifest.to_owned();
                 run.push(TableFile {
                     manifest,

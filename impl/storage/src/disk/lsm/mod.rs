@@ -38,7 +38,7 @@ use lsm_tree::{
     AbstractTree, AnyTree, Cache, CompressionType, Config, DescriptorTable, InternalValue, SeqNo,
     SequenceNumberCounter, Table, ValueType,
 };
-use new_tables::{Digest, Merged, Unchecked};
+use new_tables::{CompactionTables, RowDigest, UncheckedTablesGuard};
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use std::collections::BTreeMap;
 use std::io::ErrorKind::{InvalidData, ResourceBusy, UnexpectedEof};
@@ -55,17 +55,17 @@ const CACHE_BYTES: u64 = 32 << 20;
 const OPEN_FILES_MAX: usize = 128;
 
 /// How many new tables are merged into the first level at once. That level has as many tables.
-const NEW_TABLES: u8 = 8;
+const NEW_TABLES_PER_MERGE: u8 = 8;
 
-/// The limit on new tables if those beyond [`NEW_TABLES`] are [small bursts of
+/// The limit on new tables if those beyond [`NEW_TABLES_PER_MERGE`] are [small bursts of
 /// removals](is_burst_of_removals).
-const NEW_TABLES_WITH_BURSTS: u8 = 20;
+const NEW_TABLES_MAX_WITH_BURSTS: u8 = 20;
 
 /// The size of the tables that a compaction writes.
 const TABLE_BYTES: u64 = 24 << 20;
 
 /// The capacity of the first level.
-const FIRST_LEVEL_BYTES: u64 = NEW_TABLES as u64 * TABLE_BYTES;
+const FIRST_LEVEL_BYTES: u64 = NEW_TABLES_PER_MERGE as u64 * TABLE_BYTES;
 
 /// The limit on sorted runs. The manifest counts the runs of a level in one byte, and this limit leaves room
 /// for writes that are under way. While compactions keep failing, each flush adds a run. At this limit the
@@ -112,7 +112,7 @@ impl LsmTree {
         if !files::has_no_tree(dir)? {
             files::check(dir, Depth::Trailers)?;
             strays::set_aside(dir)?;
-            sheltered = strays::shelter(dir)?;
+            sheltered = strays::move_false_manifests(dir)?;
             unlisted::hide(dir)?;
         }
         let writes = SequenceNumberCounter::default();
@@ -125,11 +125,11 @@ impl LsmTree {
         let opened = config.open();
         let mut leftovers = unlisted::put_back(dir)?;
         strays::put_back(dir, sheltered)?;
-        let tree = opened.map_err(|error| with_damaged_file(dir, error))?;
-        leftovers.extend(corrections::obsolete(dir, &tree)?);
+        let tree = opened.map_err(|error| open_error(dir, error))?;
+        leftovers.extend(corrections::obsolete_files(dir, &tree)?);
         writes.set(tree.get_highest_persisted_seqno().map_or(0, |last| last + 1));
         Ok(LsmTree {
-            version: Mutex::new(LsmVersion::default().renewed(&tree)),
+            version: Mutex::new(LsmVersion::default().next_version(&tree)),
             tree,
             writes,
             former: Mutex::default(),
@@ -147,13 +147,13 @@ impl LsmTree {
     /// every few small tables would rewrite the first level again and again. The delay costs little: the
     /// tables of a snapshot have no keys in common, so they do not slow reads down, and scans jump over
     /// bursts of removals.
-    fn gathers_small_tables(&self) -> bool {
+    fn should_postpone_compaction(&self) -> bool {
         let version = self.tree.current_version();
         let new = version.l0();
         let counts = |run: &[Table]| !run.iter().all(is_burst_of_removals);
-        new.table_count() >= NEW_TABLES.into()
-            && new.iter().filter(|run| counts(run)).count() < NEW_TABLES.into()
-            && new.run_count() < NEW_TABLES_WITH_BURSTS.into()
+        new.table_count() >= NEW_TABLES_PER_MERGE.into()
+            && new.iter().filter(|run| counts(run)).count() < NEW_TABLES_PER_MERGE.into()
+            && new.run_count() < NEW_TABLES_MAX_WITH_BURSTS.into()
             && new.size() < FIRST_LEVEL_BYTES
     }
 
@@ -167,13 +167,13 @@ impl LsmTree {
     }
 
     /// Runs a `change` of the list of tables, and publishes the new version to readers.
-    fn change(&self, change: impl FnOnce() -> lsm_tree::Result<()>) -> io::Result<()> {
+    fn change_tables(&self, change: impl FnOnce() -> lsm_tree::Result<()>) -> io::Result<()> {
         self.ensure_known_manifest()?;
         self.remove_leftovers()?;
         change().map_err(io_error)?;
         let mut former = self.former.lock();
         let current = self.version.lock().clone();
-        let newest = current.renewed(&self.tree);
+        let newest = current.next_version(&self.tree);
         drop(current);
         former.push(mem::replace(&mut *self.version.lock(), newest));
         drop(former);
@@ -182,11 +182,11 @@ impl LsmTree {
     }
 
     /// Adds the `tables` of a flush to the manifest.
-    fn register(&self, tables: &[Table]) -> io::Result<()> {
+    fn register_tables(&self, tables: &[Table]) -> io::Result<()> {
         if self.version.lock().runs() >= RUNS_MAX {
             return Err(io::Error::other("too many tables wait for a compaction"));
         }
-        self.change(|| {
+        self.change_tables(|| {
             let mut mergeable = self.mergeable.lock();
             if let Some(mergeable) = &mut *mergeable {
                 mergeable.extend(tables.iter().map(with_id));
@@ -197,8 +197,8 @@ impl LsmTree {
     }
 
     /// Runs a `compaction`, and checks its results. The caller holds `compacting`.
-    fn compact_by(&self, compaction: impl FnOnce() -> lsm_tree::Result<()>) -> io::Result<()> {
-        let unchecked = Unchecked::from_now_on(&self.tree);
+    fn run_checked_compaction(&self, compaction: impl FnOnce() -> lsm_tree::Result<()>) -> io::Result<()> {
+        let unchecked = UncheckedTablesGuard::from_now_on(&self.tree);
         let first_result = self.tree.next_table_id();
         match self.merge(compaction) {
             Ok(merged) => {
@@ -212,10 +212,10 @@ impl LsmTree {
     }
 
     /// Runs a `compaction`, and finds out what it has read and written, which `lsm-tree` does not say.
-    fn merge(&self, compaction: impl FnOnce() -> lsm_tree::Result<()>) -> io::Result<Merged> {
+    fn merge(&self, compaction: impl FnOnce() -> lsm_tree::Result<()>) -> io::Result<CompactionTables> {
         let mut mergeable = self.mergeable.lock();
         *mergeable = Some(self.tree.current_version().iter_tables().map(with_id).collect());
-        let changed = MutexGuard::unlocked(&mut mergeable, || self.change(compaction));
+        let changed = MutexGuard::unlocked(&mut mergeable, || self.change_tables(compaction));
         let mut sources = mergeable.take().unwrap_or_default();
         let version = self.tree.current_version();
         let has_removed_sources = || {
@@ -237,7 +237,7 @@ impl LsmTree {
             .last()
             .map(|level| level.list_ids())
             .unwrap_or_default();
-        Ok(Merged {
+        Ok(CompactionTables {
             sources: sources.into_values().collect(),
             is_last_level: results.iter().any(|table| last_level.contains(&table.id())),
             results,
@@ -247,7 +247,8 @@ impl LsmTree {
 
 /// Whether `table` is small, and has many removed keys. The store flushes those early, so that scans can jump over them.
 fn is_burst_of_removals(table: &Table) -> bool {
-    table.tombstone_count() >= dead_ranges::REMOVED_MIN as u64 && table.metadata.file_size < TABLE_BYTES / 16
+    table.tombstone_count() >= dead_ranges::REMOVED_ROWS_MIN as u64
+        && table.metadata.file_size < TABLE_BYTES / 16
 }
 
 fn with_id(table: &Table) -> (u64, Table) {
@@ -272,7 +273,7 @@ impl Tree for LsmTree {
         let _writing = self.writing.read();
         let number = self.writes.next();
         let mut last = Slice::empty();
-        let mut written = Digest::default();
+        let mut written = RowDigest::default();
         let rows = rows.map(|row| {
             let (key, row) = row?;
             assert!(mem::replace(&mut last, key.clone()) < key, "rows are in order");
@@ -285,11 +286,11 @@ impl Tree for LsmTree {
         });
         let mut rows = rows.peekable();
         if rows.peek().is_some()
-            && let Some((tables, _)) = self.tree.flush_to_tables(rows).map_err(in_new_table)?
+            && let Some((tables, _)) = self.tree.flush_to_tables(rows).map_err(flush_error)?
         {
             let tables = new_tables::check_flushed(&self.tree, tables, &written)?;
             tables.iter().try_for_each(new_tables::check_on_disk)?;
-            self.register(&tables)?;
+            self.register_tables(&tables)?;
         }
         Ok(())
     }
@@ -299,14 +300,14 @@ impl Tree for LsmTree {
         if self.is_impaired() {
             return self.compact_above_damage().map(|()| !self.is_impaired());
         }
-        if self.gathers_small_tables() {
+        if self.should_postpone_compaction() {
             return Ok(false);
         }
         let before = self.tree.current_version().id();
         let strategy = Leveled::default()
-            .with_l0_threshold(NEW_TABLES)
+            .with_l0_threshold(NEW_TABLES_PER_MERGE)
             .with_table_target_size(TABLE_BYTES);
-        self.compact_by(|| self.tree.compact(Arc::new(strategy), NO_READERS))?;
+        self.run_checked_compaction(|| self.tree.compact(Arc::new(strategy), NO_READERS))?;
         Ok(self.tree.current_version().id() != before)
     }
 
@@ -315,7 +316,7 @@ impl Tree for LsmTree {
         if self.damaged_level().is_some() {
             return Ok(());
         }
-        self.compact_by(|| self.tree.major_compact(TABLE_BYTES, NO_READERS))
+        self.run_checked_compaction(|| self.tree.major_compact(TABLE_BYTES, NO_READERS))
     }
 
     fn remove_leftovers(&self) -> io::Result<()> {
@@ -336,7 +337,7 @@ impl Tree for LsmTree {
 
 /// Converts an error of a flush, so that damage in the new tables does not call for a rebuild. No manifest
 /// lists those tables, and the log still has their rows.
-fn in_new_table(error: lsm_tree::Error) -> io::Error {
+fn flush_error(error: lsm_tree::Error) -> io::Error {
     let error = io_error(error);
     if error.kind() == InvalidData && unreadable_table(&error).is_none() {
         return io::Error::other(error);
@@ -346,7 +347,7 @@ fn in_new_table(error: lsm_tree::Error) -> io::Error {
 
 /// Converts an error from opening the tree, and names the damaged file. `lsm-tree` does not say which table
 /// is damaged, so this function finds it by verifying the files' checksums.
-fn with_damaged_file(dir: &Path, error: lsm_tree::Error) -> io::Error {
+fn open_error(dir: &Path, error: lsm_tree::Error) -> io::Error {
     let may_have_passed = matches!(&error, lsm_tree::Error::Io(error) if error.kind() == UnexpectedEof);
     let error = io_error(error);
     if error.kind() != InvalidData {

@@ -5,10 +5,10 @@
 //! itself. It saves a [`Correction`] instead.
 
 use super::corrections::Correction;
-use super::error::{ensure, in_file, io_error, is_damage};
+use super::error::{add_file_name, ensure_intact, io_error, is_damage};
 use super::stale;
 use super::table_file::{TableFile, check_blocks, checksum_of};
-use crate::disk::uncached::Uncached;
+use crate::disk::uncached::UncachedReader;
 use lsm_tree::merge::Merger;
 use lsm_tree::mvcc_stream::MvccStream;
 use lsm_tree::table::filter::standard_bloom;
@@ -22,9 +22,9 @@ use xxhash_rust::xxh3::{Xxh3Default, xxh3_128};
 
 /// A hash of a sequence of rows.
 #[derive(Default)]
-pub(super) struct Digest(Xxh3Default);
+pub(super) struct RowDigest(Xxh3Default);
 
-impl Digest {
+impl RowDigest {
     pub(super) fn add(&mut self, row: &InternalValue) {
         let key = &row.key.user_key;
         let head = [
@@ -40,13 +40,17 @@ impl Digest {
 }
 
 /// Returns the `tables` of a flush with their right checksums. Fails if they differ from the `written` rows.
-pub(super) fn check_flushed(tree: &AnyTree, tables: Vec<Table>, written: &Digest) -> io::Result<Vec<Table>> {
+pub(super) fn check_flushed(
+    tree: &AnyTree,
+    tables: Vec<Table>,
+    written: &RowDigest,
+) -> io::Result<Vec<Table>> {
     if !tables.iter().any(has_wrong_checksum) {
         return Ok(tables);
     }
     let config = tree.tree_config();
     // The manifest lists none of these tables, and the log still has their rows. So the node needs no rebuild.
-    let checksums = compare(&tables, written).map_err(|error| {
+    let checksums = check_rows(&tables, written).map_err(|error| {
         io::Error::other(format!(
             "a new table cannot be read back as it was written ({error}). Check the disk, and start the node again"
         ))
@@ -70,7 +74,7 @@ pub(super) fn check_flushed(tree: &AnyTree, tables: Vec<Table>, written: &Digest
 /// Fails if the disk holds other bytes than a flush has written to `table`, which has its right checksum by now.
 pub(super) fn check_on_disk(table: &Table) -> io::Result<()> {
     let read = || {
-        let checksum = Uncached::open(&table.path).and_then(checksum_of);
+        let checksum = UncachedReader::open(&table.path).and_then(checksum_of);
         checksum.inspect_err(|error| leave_to_scrub(table, error)).ok()
     };
     // A single read may be faulty, so fail only if a second read finds the same wrong checksum.
@@ -83,19 +87,19 @@ pub(super) fn check_on_disk(table: &Table) -> io::Result<()> {
 }
 
 /// The tables that a compaction has read and written.
-pub(super) struct Merged {
+pub(super) struct CompactionTables {
     pub sources: Vec<Table>,
     pub results: Vec<Table>,
     /// Whether the results are in the last level, which keeps no tombstones.
     pub is_last_level: bool,
 }
 
-impl Merged {
+impl CompactionTables {
     /// Saves a correction in `dir` for each result that needs one. Fails only if a result is damaged.
     pub(super) fn check(&self, dir: &Path) -> io::Result<()> {
         for table in self.results.iter().filter(|table| has_wrong_checksum(table)) {
-            match self.correct(dir, table) {
-                Err(error) if is_damage(&error) => return Err(in_file(&table.path)(error)),
+            match self.save_correction(dir, table) {
+                Err(error) if is_damage(&error) => return Err(add_file_name(&table.path)(error)),
                 Err(error) => leave_to_scrub(table, &error),
                 Ok(()) => {}
             }
@@ -108,14 +112,16 @@ impl Merged {
     pub(super) fn find_stale_table(&self) -> io::Result<()> {
         // Check the sources in the page cache first, because it holds the bytes that the compaction has read.
         let doubtful_sources = self.sources.iter().filter(|table| has_wrong_checksum(table));
-        doubtful_sources.chain(&self.results).try_for_each(stale::find)
+        doubtful_sources
+            .chain(&self.results)
+            .try_for_each(stale::fail_if_stale)
     }
 
-    fn correct(&self, dir: &Path, table: &Table) -> io::Result<()> {
+    fn save_correction(&self, dir: &Path, table: &Table) -> io::Result<()> {
         let keys = &table.metadata.key_range;
         let sources = self.sources.iter();
         let sources = sources.map(|source| source.range(keys.min().clone()..=keys.max().clone()));
-        let mut expected = Digest::default();
+        let mut expected = RowDigest::default();
         for row in MvccStream::new(Merger::new(sources.collect())) {
             let row = row.map_err(io_error)?;
             if !(self.is_last_level && row.is_tombstone()) {
@@ -125,7 +131,7 @@ impl Merged {
         let correction = Correction {
             dir: dir.to_owned(),
             listed: table.checksum().into_u128(),
-            actual: compare(std::slice::from_ref(table), &expected)?[0],
+            actual: check_rows(std::slice::from_ref(table), &expected)?[0],
         };
         correction.save()
     }
@@ -145,12 +151,12 @@ fn leave_to_scrub(table: &Table, error: &io::Error) {
 }
 
 /// Succeeds if the `tables` together have the `expected` rows. Returns the checksums of their files.
-fn compare(tables: &[Table], expected: &Digest) -> io::Result<Vec<u128>> {
-    let mut found = Digest::default();
+fn check_rows(tables: &[Table], expected: &RowDigest) -> io::Result<Vec<u128>> {
+    let mut found = RowDigest::default();
     let mut checksums = Vec::new();
     for table in tables {
         // Check the table's metadata, which holds both its id and its range of keys.
-        ensure(table.path.ends_with(table.id().to_string()))?;
+        ensure_intact(table.path.ends_with(table.id().to_string()))?;
         let content = fs::read(&*table.path)?;
         check_blocks(&content)?;
         checksums.push(xxh3_128(&content));
@@ -160,35 +166,37 @@ fn compare(tables: &[Table], expected: &Digest) -> io::Result<Vec<u128>> {
             // Unlike the scan, a lookup uses the filter and the index.
             let key = &row.key.user_key;
             let looked_up = table.get(key, SeqNo::MAX, standard_bloom::Builder::get_hash(key));
-            ensure(looked_up.map_err(io_error)?.is_some())?;
+            ensure_intact(looked_up.map_err(io_error)?.is_some())?;
         }
     }
-    ensure(found.0.digest128() == expected.0.digest128()).map(|()| checksums)
+    ensure_intact(found.0.digest128() == expected.0.digest128()).map(|()| checksums)
 }
 
 /// The directory of each tree that this process is compacting, with the lowest id that a result can have. This is
 /// global because the scrub knows a tree only by its files.
-static UNCHECKED: Mutex<Vec<(PathBuf, u64)>> = Mutex::new(Vec::new());
+static UNCHECKED_COMPACTIONS: Mutex<Vec<(PathBuf, u64)>> = Mutex::new(Vec::new());
 
 /// A guard: while it lives, the manifest may list new tables whose corrections are not saved yet.
-pub(super) struct Unchecked<'a>(&'a Path);
+pub(super) struct UncheckedTablesGuard<'a>(&'a Path);
 
-impl Unchecked<'_> {
-    pub(super) fn from_now_on(tree: &AnyTree) -> Unchecked<'_> {
+impl UncheckedTablesGuard<'_> {
+    pub(super) fn from_now_on(tree: &AnyTree) -> UncheckedTablesGuard<'_> {
         let dir = &tree.tree_config().path;
-        UNCHECKED.lock().push((dir.clone(), tree.next_table_id()));
-        Unchecked(dir)
+        UNCHECKED_COMPACTIONS
+            .lock()
+            .push((dir.clone(), tree.next_table_id()));
+        UncheckedTablesGuard(dir)
     }
 
     pub(super) fn includes(table: &TableFile) -> io::Result<bool> {
         let own = path::absolute(table.dir())?;
-        let trees = UNCHECKED.lock();
+        let trees = UNCHECKED_COMPACTIONS.lock();
         Ok(trees.iter().any(|(dir, first)| *dir == own && table.id >= *first))
     }
 }
 
-impl Drop for Unchecked<'_> {
+impl Drop for UncheckedTablesGuard<'_> {
     fn drop(&mut self) {
-        UNCHECKED.lock().retain(|(dir, _)| dir != self.0);
+        UNCHECKED_COMPACTIONS.lock().retain(|(dir, _)| dir != self.0);
     }
 }

@@ -1,7 +1,7 @@
 //! Reads the tree of a stopped node without changing any file, for `check-data` and `recover`. `lsm-tree` itself
 //! deletes files when it opens a tree, and opens none that has an unreadable table.
 
-use super::error::{damaged, ensure, in_file, is_damage, is_unreadable};
+use super::error::{add_file_name, damage_error, ensure_intact, is_damage, is_unreadable};
 use super::files;
 use super::manifest::Manifest;
 use super::table_file::TableFile;
@@ -15,10 +15,14 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// Returns a function that opens tables with one block cache, and a bounded number of open files.
-fn opener() -> impl Fn(&TableFile) -> io::Result<Table> {
+fn table_opener() -> impl Fn(&TableFile) -> io::Result<Table> {
     let cache = Arc::new(Cache::with_capacity_bytes(CACHE_BYTES));
     let files = Arc::new(DescriptorTable::new(OPEN_FILES_MAX));
-    move |table| table.open(&cache, Some(&files)).map_err(in_file(&table.path()))
+    move |table| {
+        table
+            .open(&cache, Some(&files))
+            .map_err(add_file_name(&table.path()))
+    }
 }
 
 /// A tree that refuses writes.
@@ -26,10 +30,12 @@ pub(crate) struct ReadOnlyTree(LsmVersion);
 
 impl ReadOnlyTree {
     pub(crate) fn open(dir: &Path) -> io::Result<ReadOnlyTree> {
-        let open = opener();
+        let open = table_opener();
         let runs = Manifest::read(dir)?.runs.into_iter();
         let runs = runs.map(|run| run.iter().map(&open).collect());
-        Ok(ReadOnlyTree(LsmVersion::of(runs.collect::<io::Result<_>>()?)))
+        Ok(ReadOnlyTree(LsmVersion::from_runs(
+            runs.collect::<io::Result<_>>()?,
+        )))
     }
 }
 
@@ -58,7 +64,7 @@ impl Tree for ReadOnlyTree {
 /// A tree that may be damaged. Reading a range of keys either gives all of its rows, or fails.
 pub(crate) struct DamagedTree {
     readable: LsmVersion,
-    gaps: Vec<Gap>,
+    gaps: Vec<LostKeyRange>,
 }
 
 /// How certain it is that the rows that are read are the rows that were written. The variants go from best to
@@ -75,7 +81,7 @@ pub enum Trust {
 }
 
 /// The keys that a lost or damaged table may have held: all keys between its readable neighbours in the run.
-struct Gap {
+struct LostKeyRange {
     table: PathBuf,
     /// `None` if the table is lost.
     trust: Option<Trust>,
@@ -85,7 +91,7 @@ struct Gap {
 
 impl DamagedTree {
     pub(crate) fn open(dir: &Path) -> io::Result<DamagedTree> {
-        let open = opener();
+        let open = table_opener();
         let mut runs = Vec::new();
         let mut gaps = Vec::new();
         for listed in Manifest::read(dir)?.runs {
@@ -93,7 +99,7 @@ impl DamagedTree {
             let mut harmed = Vec::new();
             for table in listed {
                 let place = run.len();
-                let trust = match open(&table).and_then(|opened| Ok((opened, trust_in(&table)?))) {
+                let trust = match open(&table).and_then(|opened| Ok((opened, table_trust(&table)?))) {
                     Ok((opened, trust)) => {
                         run.push(opened);
                         Some(trust)
@@ -102,12 +108,12 @@ impl DamagedTree {
                     Err(error) => return Err(error),
                 };
                 if trust != Some(Trust::Verified) {
-                    tracing::warn!("{}", damaged(table.path().display()));
+                    tracing::warn!("{}", damage_error(table.path().display()));
                     harmed.push((place..run.len(), table.path(), trust));
                 }
             }
             gaps.extend(harmed.into_iter().map(|(places, table, trust)| {
-                Gap {
+                LostKeyRange {
                     table,
                     trust,
                     after: run[..places.start]
@@ -120,20 +126,20 @@ impl DamagedTree {
             }));
             runs.push(run);
         }
-        let readable = LsmVersion::of(runs);
+        let readable = LsmVersion::from_runs(runs);
         Ok(DamagedTree { readable, gaps })
     }
 
     /// Returns the rows with keys in `from..end`, and how far they can be trusted. Fails if a lost table may
     /// have held such a key.
     pub(crate) fn range(&self, from: &[u8], end: &[u8]) -> io::Result<(Rows, Trust)> {
-        let overlaps = |gap: &&Gap| {
+        let overlaps = |gap: &&LostKeyRange| {
             gap.after.as_deref().is_none_or(|after| after < end)
                 && gap.before.as_deref().is_none_or(|before| from < before)
         };
         let mut trust = Trust::Verified;
         for gap in self.gaps.iter().filter(overlaps) {
-            trust = trust.max(gap.trust.ok_or_else(|| damaged(gap.table.display()))?);
+            trust = trust.max(gap.trust.ok_or_else(|| damage_error(gap.table.display()))?);
         }
         Ok((
             self.readable.range(Bound::Included(from.into()), end.into()),
@@ -144,10 +150,10 @@ impl DamagedTree {
 
 /// Returns how far the rows of `table` can be trusted. Fails if the table may belong to another store. A
 /// table with a damaged block passes, because each read verifies the blocks that it uses.
-fn trust_in(table: &TableFile) -> io::Result<Trust> {
+fn table_trust(table: &TableFile) -> io::Result<Trust> {
     match files::verify(table) {
         Ok(Some(mismatch)) if mismatch.prove().is_none() => {
-            ensure(mismatch.is_tolerated()?).map(|()| Trust::Unproven)
+            ensure_intact(mismatch.is_tolerated()?).map(|()| Trust::Unproven)
         }
         Ok(_) => Ok(Trust::Verified),
         Err(error) if is_damage(&error) => Ok(Trust::BesideDamage),

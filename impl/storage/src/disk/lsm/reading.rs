@@ -1,12 +1,12 @@
 //! Reads the rows of a range of keys, in order. The read jumps over [dead ranges](super::dead_ranges), and finds new ones.
 
-use super::dead_ranges::{DeadRange, REMOVED_MIN};
+use super::dead_ranges::{DeadRange, REMOVED_ROWS_MIN};
 use super::version::{LsmVersion, Rows};
 use lsm_tree::Slice;
 use std::ops::Range;
 use std::{io, iter, mem};
 
-pub(super) struct Reading {
+pub(super) struct RangeReader {
     /// The rows of the current piece. A piece lies within one dead range, or between two.
     rows: Rows,
     /// The keys after that piece.
@@ -23,9 +23,9 @@ pub(super) struct Reading {
     version: LsmVersion,
 }
 
-impl Reading {
-    pub(super) fn new(version: LsmVersion, keys: Range<Slice>) -> Reading {
-        Reading {
+impl RangeReader {
+    pub(super) fn new(version: LsmVersion, keys: Range<Slice>) -> RangeReader {
+        RangeReader {
             rows: Box::new(iter::empty()),
             rest: keys,
             dead_from: None,
@@ -55,8 +55,8 @@ impl Reading {
 
     /// Ends the current stretch without live keys before `end`. Records the stretch as a dead range if it is
     /// long enough.
-    fn end_stretch(&mut self, end: &Slice) {
-        let is_long = mem::take(&mut self.removed) >= REMOVED_MIN;
+    fn end_dead_stretch(&mut self, end: &Slice) {
+        let is_long = mem::take(&mut self.removed) >= REMOVED_ROWS_MIN;
         if let Some(start) = self.dead_from.take().filter(|_| is_long && !self.has_failed) {
             // The keys are copied, or each would keep its whole block in memory.
             let keys = Slice::from(&start[..])..Slice::from(&end[..]);
@@ -69,14 +69,14 @@ impl Reading {
     }
 }
 
-impl Iterator for Reading {
+impl Iterator for RangeReader {
     type Item = io::Result<(Slice, Slice)>;
 
     fn next(&mut self) -> Option<Self::Item> {
         loop {
             match self.rows.next() {
                 Some(Ok((key, Some(row)))) => {
-                    self.end_stretch(&key);
+                    self.end_dead_stretch(&key);
                     return Some(Ok((key, row)));
                 }
                 Some(Ok((key, None))) => {
@@ -88,7 +88,7 @@ impl Iterator for Reading {
                     return Some(Err(error));
                 }
                 None if self.rest.is_empty() => {
-                    self.end_stretch(&self.rest.end.clone());
+                    self.end_dead_stretch(&self.rest.end.clone());
                     return None;
                 }
                 None => self.begin_piece(),

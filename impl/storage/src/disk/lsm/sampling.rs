@@ -1,6 +1,6 @@
 //! Keeps a [`Sample`] up to date. Tables never change, so each is sampled once, and each pair is compared once.
 
-use super::error::{ensure, in_table, io_error};
+use super::error::{ensure_intact, io_error, map_read_error};
 use crate::disk::sample::{RowState, Sample, SampledRow, TableSample};
 use lsm_tree::coding::Decode;
 use lsm_tree::table::block::{BlockType, Header};
@@ -43,12 +43,12 @@ pub(super) fn update(sample: &mut Sample, tables: &[&Table]) -> io::Result<bool>
             Entry::Occupied(entry) => entry.into_mut(),
             Entry::Vacant(entry) => entry.insert(TableSample {
                 stride,
-                rows: draw(table, stride).map_err(|error| in_table(table)(error.into()))?,
+                rows: sample_rows(table, stride).map_err(|error| map_read_error(table)(error.into()))?,
                 is_new: true,
             }),
         };
         for row in &mut drawn.rows {
-            look_up(row, if drawn.is_new { &newer } else { &newer_and_new })?;
+            note_if_superseded(row, if drawn.is_new { &newer } else { &newer_and_new })?;
         }
         newer.push(table);
         newer_and_new.extend(drawn.is_new.then_some(table));
@@ -58,7 +58,7 @@ pub(super) fn update(sample: &mut Sample, tables: &[&Table]) -> io::Result<bool>
 }
 
 /// Notes whether one of the `newer` tables overwrites or removes the row. Their filters answer for most keys.
-fn look_up(row: &mut SampledRow, newer: &[&Table]) -> io::Result<()> {
+fn note_if_superseded(row: &mut SampledRow, newer: &[&Table]) -> io::Result<()> {
     for table in newer {
         let may_change_state = match row.state {
             RowState::Live => true,
@@ -67,7 +67,7 @@ fn look_up(row: &mut SampledRow, newer: &[&Table]) -> io::Result<()> {
         };
         if may_change_state && table.metadata.key_range.contains_key(&row.key) {
             let found = table.get(&row.key, SeqNo::MAX, standard_bloom::Builder::get_hash(&row.key));
-            match found.map_err(in_table(table))? {
+            match found.map_err(map_read_error(table))? {
                 Some(found) if found.is_tombstone() => row.state = RowState::Removed,
                 Some(_) => row.state = RowState::Overwritten,
                 None => {}
@@ -78,7 +78,7 @@ fn look_up(row: &mut SampledRow, newer: &[&Table]) -> io::Result<()> {
 }
 
 /// Draws the row at one random offset in each `stride` bytes of the table. This bypasses the cache of blocks.
-fn draw(table: &Table, stride: u64) -> io::Result<Vec<SampledRow>> {
+fn sample_rows(table: &Table, stride: u64) -> io::Result<Vec<SampledRow>> {
     let offset = |part: u64| part * stride + xxh3_64_with_seed(&part.to_le_bytes(), table.id()) % stride;
     let offsets = Vec::from_iter(
         (0..)
@@ -89,7 +89,7 @@ fn draw(table: &Table, stride: u64) -> io::Result<Vec<SampledRow>> {
         return Ok(Vec::new());
     }
     let file = File::open(&*table.path)?;
-    let reader = Reader { table, file };
+    let reader = TableReader { table, file };
     let blocks = reader.data_blocks()?;
     let row_at = |offset| {
         let begun = blocks.partition_point(|(block, _)| *block.offset() <= offset);
@@ -109,27 +109,27 @@ fn draw(table: &Table, stride: u64) -> io::Result<Vec<SampledRow>> {
     offsets.into_iter().map(row_at).collect()
 }
 
-struct Reader<'a> {
+struct TableReader<'a> {
     table: &'a Table,
     file: File,
 }
 
-impl Reader<'_> {
+impl TableReader<'_> {
     /// Returns each data block with its last key, in order.
     fn data_blocks(&self) -> io::Result<Vec<(BlockHandle, Slice)>> {
-        let top = self.index(self.table.regions.tli)?;
+        let top = self.read_index_block(self.table.regions.tli)?;
         if self.table.regions.index.is_none() {
             return Ok(top);
         }
         let mut blocks = Vec::new();
         for (part, _) in top {
-            blocks.extend(self.index(part)?);
+            blocks.extend(self.read_index_block(part)?);
         }
         Ok(blocks)
     }
 
     /// Returns the blocks that one index block lists, each with its last key.
-    fn index(&self, handle: BlockHandle) -> io::Result<Vec<(BlockHandle, Slice)>> {
+    fn read_index_block(&self, handle: BlockHandle) -> io::Result<Vec<(BlockHandle, Slice)>> {
         let index = IndexBlock::new(self.block(handle, BlockType::Index)?);
         let listed = index.iter().map(|item| {
             let last_key = whole_key(&index.inner, item.prefix, item.end_key);
@@ -167,7 +167,7 @@ impl Reader<'_> {
             _ => self.table.metadata.index_block_compression,
         };
         let block = Block::from_file(&self.file, handle, compression).map_err(io_error)?;
-        ensure(block.header.block_type == kind).map(|()| block)
+        ensure_intact(block.header.block_type == kind).map(|()| block)
     }
 }
 

@@ -14,10 +14,10 @@
 //! needs a rebuild. It still starts, unless the table's inode has changed.
 
 use super::corrections::Correction;
-use super::error::ensure;
-use super::new_tables::Unchecked;
+use super::error::ensure_intact;
+use super::new_tables::UncheckedTablesGuard;
 use super::table_file::{TableFile, check_blocks};
-use crate::disk::uncached::Uncached;
+use crate::disk::uncached::UncachedReader;
 use std::cmp::Ordering;
 use std::io::{self, ErrorKind, Read};
 use std::ops::Range;
@@ -48,8 +48,8 @@ impl Mismatch {
     ///
     /// # Errors
     /// `InvalidData` if a block is damaged. `ResourceBusy` if a running compaction may still prove the table intact.
-    pub(super) fn of(table: &TableFile, actual: u128) -> io::Result<Option<Mismatch>> {
-        if Unchecked::includes(table)? {
+    pub(super) fn examine(table: &TableFile, actual: u128) -> io::Result<Option<Mismatch>> {
+        if UncheckedTablesGuard::includes(table)? {
             return Err(ErrorKind::ResourceBusy.into());
         }
         let correction = Correction {
@@ -61,8 +61,8 @@ impl Mismatch {
             return Ok(None);
         }
         let mut content = Vec::new();
-        Uncached::open(&table.path())?.read_to_end(&mut content)?;
-        ensure(xxh3_128(&content) == actual)?;
+        UncachedReader::open(&table.path())?.read_to_end(&mut content)?;
+        ensure_intact(xxh3_128(&content) == actual)?;
         let mut writes = check_blocks(&content)?;
         writes.retain(|write| write.len() >= UNBUFFERED_BYTES_MIN);
         Ok(Some(Mismatch {
@@ -76,7 +76,8 @@ impl Mismatch {
     /// Searches for short writes that explain the checksum, which may take a minute. If there are some, the table is
     /// intact, and the owner of the store may save the correction.
     pub fn prove(&self) -> Option<Correction> {
-        let is_intact = !self.writes.is_empty() && reproduces(&self.table, &self.content, &self.writes);
+        let is_intact = !self.writes.is_empty()
+            && short_writes_explain_checksum(&self.table, &self.content, &self.writes);
         is_intact.then(|| self.correction.clone())
     }
 
@@ -93,7 +94,7 @@ impl Mismatch {
 }
 
 /// Whether the library would have computed the listed checksum, had up to three of the `writes` been short.
-fn reproduces(table: &TableFile, content: &[u8], writes: &[Range<usize>]) -> bool {
+fn short_writes_explain_checksum(table: &TableFile, content: &[u8], writes: &[Range<usize>]) -> bool {
     tracing::warn!(
         "{} has valid blocks but a wrong checksum. Checking whether a full disk has caused that may take a minute",
         table.path().display()
@@ -105,24 +106,30 @@ fn reproduces(table: &TableFile, content: &[u8], writes: &[Range<usize>]) -> boo
     };
     let tails = Vec::from_iter(writes.iter().flat_map(tails));
     (1..=3).any(|count| {
-        let mut search = Search {
+        let mut search = ShortWriteSearch {
             content,
             listed: table.checksum,
             bytes_left: if count == 1 { u64::MAX } else { SEARCH_BYTES_MAX },
         };
-        search.finds(Xxh3Default::new(), 0, &tails, count)
+        search.finds_listed_checksum(Xxh3Default::new(), 0, &tails, count)
     })
 }
 
-struct Search<'a> {
+struct ShortWriteSearch<'a> {
     content: &'a [u8],
     listed: u128,
     bytes_left: u64,
 }
 
-impl Search<'_> {
+impl ShortWriteSearch<'_> {
     /// Whether hashing `count` of the `tails` twice gives the listed checksum. `hasher` has the content up to `at`.
-    fn finds(&mut self, mut hasher: Xxh3Default, mut at: usize, tails: &[Range<usize>], count: u8) -> bool {
+    fn finds_listed_checksum(
+        &mut self,
+        mut hasher: Xxh3Default,
+        mut at: usize,
+        tails: &[Range<usize>],
+        count: u8,
+    ) -> bool {
         if count == 0 {
             self.hash(&mut hasher, at..self.content.len());
             return hasher.digest128() == self.listed;
@@ -135,7 +142,7 @@ impl Search<'_> {
             at = tail.end;
             let mut repeated = hasher.clone();
             self.hash(&mut repeated, tail.clone());
-            if self.finds(repeated, at, &tails[place + 1..], count - 1) {
+            if self.finds_listed_checksum(repeated, at, &tails[place + 1..], count - 1) {
                 return true;
             }
         }

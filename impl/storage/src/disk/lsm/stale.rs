@@ -19,13 +19,13 @@ use std::{fs, thread};
 /// How long snapshots rely on one verification of a table. The result is reused because the partitions share
 /// their newest tables, and because a snapshot page that came too late for its reader must be fast on the
 /// next attempt.
-const VALID_FOR: Duration = Duration::from_mins(10);
+const VERIFICATION_TTL: Duration = Duration::from_mins(10);
 
 /// How often to ask whether a running compaction has checked its result.
-const BUSY_PAUSE: Duration = Duration::from_millis(10);
+const COMPACTION_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Fails only if `table` is stale. Any other fault is left to the scrub, and to the next snapshot.
-pub(super) fn find(table: &Table) -> io::Result<()> {
+pub(super) fn fail_if_stale(table: &Table) -> io::Result<()> {
     match verify(table) {
         Err(error) if is_stale(&error) => Err(error),
         _ => Ok(()),
@@ -52,7 +52,7 @@ fn verify(table: &Table) -> io::Result<()> {
         match files::verify(&file) {
             Ok(Some(mismatch)) => break mismatch,
             Err(error) if error.kind() == ErrorKind::ResourceBusy && error.raw_os_error().is_none() => {
-                thread::sleep(BUSY_PAUSE);
+                thread::sleep(COMPACTION_POLL_INTERVAL);
             }
             Ok(None) => return Ok(()),
             Err(error) => return Err(read_error(file.id, &file.path(), error)),
@@ -71,26 +71,26 @@ type ChangedAt = Option<(i64, i64)>;
 
 /// The tables that were verified for snapshots, by id.
 #[derive(Default)]
-pub(super) struct Verified(Mutex<BTreeMap<u64, (Instant, ChangedAt)>>);
+pub(super) struct VerifiedTables(Mutex<BTreeMap<u64, (Instant, ChangedAt)>>);
 
-impl Verified {
+impl VerifiedTables {
     /// Calls [`verify`], unless the table was verified recently and its file has not changed since.
     ///
     /// A table with an invalid block fails only once. The node then counts as damaged, and is asked for a
     /// snapshot only if no intact node is left.
-    pub(super) fn ensure(&self, table: &Table) -> io::Result<()> {
+    pub(super) fn verify_unless_recent(&self, table: &Table) -> io::Result<()> {
         let changed_at = fs::metadata(&*table.path)
             .ok()
             .map(|file| (file.ctime(), file.ctime_nsec()));
         let known = self.0.lock().get(&table.id()).copied();
-        if known.is_some_and(|(at, known)| at.elapsed() < VALID_FOR && known == changed_at) {
+        if known.is_some_and(|(at, known)| at.elapsed() < VERIFICATION_TTL && known == changed_at) {
             return Ok(());
         }
         let found = verify(table);
         let is_damaged = |error: &io::Error| is_caused_by_content(error) && !is_stale(error);
         if found.as_ref().err().is_none_or(is_damaged) {
             let mut verified = self.0.lock();
-            verified.retain(|_, (at, _)| at.elapsed() < VALID_FOR);
+            verified.retain(|_, (at, _)| at.elapsed() < VERIFICATION_TTL);
             verified.insert(table.id(), (Instant::now(), changed_at));
         }
         found

@@ -28,7 +28,7 @@ pub(super) fn set_aside(dir: &Path) -> io::Result<()> {
 
 /// Moves the files that would be mistaken for manifests into the folder `strays`. Returns the old and the new path
 /// of each, for [`put_back`]. After a crash they stay there.
-pub(super) fn shelter(dir: &Path) -> io::Result<Vec<(PathBuf, PathBuf)>> {
+pub(super) fn move_false_manifests(dir: &Path) -> io::Result<Vec<(PathBuf, PathBuf)>> {
     let mut moved = Vec::new();
     for entry in fs::read_dir(dir)? {
         let entry = entry?;

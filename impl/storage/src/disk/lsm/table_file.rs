@@ -5,7 +5,7 @@
 //! ```
 //! The sections hold the rows, the index, the filter and the metadata, in blocks that each have a checksum.
 
-use super::error::{ensure, io_error};
+use super::error::{ensure_intact, io_error};
 use lsm_tree::coding::Decode;
 use lsm_tree::table::block::Header;
 use lsm_tree::{Cache, Checksum, DescriptorTable, Table};
@@ -79,17 +79,17 @@ impl TableFile {
             is_pinned,
         );
         let table = table.map_err(io_error)?;
-        ensure(table.id() == self.id).map(|()| table)
+        ensure_intact(table.id() == self.id).map(|()| table)
     }
 }
 
 fn check_trailer(mut file: impl Read + Seek) -> io::Result<()> {
     seek(&mut file, SeekFrom::End(-TRAILER_BYTES))?;
-    let checksum = u128::from_le_bytes(next(&mut file)?);
-    let offset = u64::from_le_bytes(next(&mut file)?);
-    let length = u64::from_le_bytes(next(&mut file)?);
+    let checksum = u128::from_le_bytes(read_array(&mut file)?);
+    let offset = u64::from_le_bytes(read_array(&mut file)?);
+    let length = u64::from_le_bytes(read_array(&mut file)?);
     seek(&mut file, SeekFrom::Start(offset))?;
-    ensure(checksum_of(BufReader::new(file.take(length)))? == checksum)
+    ensure_intact(checksum_of(BufReader::new(file.take(length)))? == checksum)
 }
 
 /// Seeks in a table's file. An impossible position is reported as damage. Any other error may be transient,
@@ -113,7 +113,7 @@ pub(super) fn check_blocks(content: &[u8]) -> io::Result<Vec<Range<usize>>> {
     for section in sections.toc().iter() {
         let range = section.pos() as usize..section.pos().saturating_add(section.len()) as usize;
         if section.name() == b"table_version" {
-            ensure(content.get(range) == Some(&[3]))?;
+            ensure_intact(content.get(range) == Some(&[3]))?;
             continue;
         }
         let payloads = verified_payloads(content, range.clone())?;
@@ -134,7 +134,7 @@ fn verified_payloads(content: &[u8], section: Range<usize>) -> io::Result<Vec<Ra
         let header = Header::decode_from(&mut rest).map_err(io_error)?;
         let start = section.end - rest.len();
         let payload = rest.split_off(..header.data_length as usize).ok_or(InvalidData)?;
-        ensure(xxh3_128(payload) == header.checksum.into_u128())?;
+        ensure_intact(xxh3_128(payload) == header.checksum.into_u128())?;
         payloads.push(start..start + payload.len());
     }
     Ok(payloads)
@@ -150,7 +150,7 @@ pub(super) fn checksum_of(mut content: impl BufRead) -> io::Result<u128> {
     Ok(hasher.digest128())
 }
 
-pub(super) fn next<const N: usize>(from: &mut impl Read) -> io::Result<[u8; N]> {
+pub(super) fn read_array<const N: usize>(from: &mut impl Read) -> io::Result<[u8; N]> {
     let mut bytes = [0; N];
     from.read_exact(&mut bytes)?;
     Ok(bytes)

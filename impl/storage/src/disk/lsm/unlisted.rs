@@ -10,18 +10,18 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 /// A file is hidden by moving it to the tree's top folder and adding this prefix to its name.
-const HIDDEN: &str = "hidden-";
+const HIDDEN_PREFIX: &str = "hidden-";
 
 /// Hides the unlisted files of the tree in `dir`.
 pub(super) fn hide(dir: &Path) -> io::Result<()> {
     let manifest = Manifest::read(dir)?;
     let mut listed = BTreeSet::from_iter(manifest.runs.iter().flatten().map(|table| table.path()));
     listed.insert(manifest.file);
-    let manifests = names(dir)?.into_iter().filter(|name| is_manifest(name));
-    for name in manifests.chain(names(&dir.join("tables"))?) {
+    let manifests = file_names(dir)?.into_iter().filter(|name| is_manifest(name));
+    for name in manifests.chain(file_names(&dir.join("tables"))?) {
         let file = usual_path(dir, &name);
         if !listed.contains(&file) && file.is_file() {
-            fs::rename(file, dir.join(format!("{HIDDEN}{name}")))?;
+            fs::rename(file, dir.join(format!("{HIDDEN_PREFIX}{name}")))?;
         }
     }
     Ok(())
@@ -30,8 +30,8 @@ pub(super) fn hide(dir: &Path) -> io::Result<()> {
 /// Puts the hidden files back, including those that a crashed process has left. Returns their paths.
 pub(super) fn put_back(dir: &Path) -> io::Result<Vec<PathBuf>> {
     let mut unlisted = Vec::new();
-    for hidden in names(dir)? {
-        let name = hidden.strip_prefix(HIDDEN);
+    for hidden in file_names(dir)? {
+        let name = hidden.strip_prefix(HIDDEN_PREFIX);
         let Some(name) = name.filter(|name| is_number(name) || is_manifest(name)) else {
             continue;
         };
@@ -64,7 +64,7 @@ fn usual_path(dir: &Path, name: &str) -> PathBuf {
     }
 }
 
-pub(super) fn names(dir: &Path) -> io::Result<Vec<String>> {
+pub(super) fn file_names(dir: &Path) -> io::Result<Vec<String>> {
     fs::read_dir(dir)?
         .map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()))
         .collect()

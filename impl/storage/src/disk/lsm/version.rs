@@ -1,11 +1,11 @@
 //! A version of the tree: its tables at one moment. Their files stay on the disk for as long as the version
 //! exists.
 
-use super::dead_ranges::{DeadRange, DeadRanges, REMOVED_MIN};
-use super::error::in_table;
-use super::reading::Reading;
+use super::dead_ranges::{DeadRange, DeadRanges, REMOVED_ROWS_MIN};
+use super::error::map_read_error;
+use super::reading::RangeReader;
 use super::sampling;
-use super::stale::Verified;
+use super::stale::VerifiedTables;
 use crate::disk::sample::Sample;
 use crate::disk::tree::{self, Version};
 use crate::merge::merge;
@@ -31,14 +31,14 @@ pub(super) struct LsmVersion {
     /// The sorted runs, newest first.
     runs: Arc<[Run]>,
     pub dead_ranges: Arc<DeadRanges>,
-    verified: Arc<Verified>,
+    verified: Arc<VerifiedTables>,
 }
 
 impl Version for LsmVersion {
     fn get(&self, key: &[u8]) -> io::Result<Option<Slice>> {
         let hash = standard_bloom::Builder::get_hash(key);
         for table in self.first_tables(key) {
-            if let Some(row) = table.get(key, SeqNo::MAX, hash).map_err(in_table(table))? {
+            if let Some(row) = table.get(key, SeqNo::MAX, hash).map_err(map_read_error(table))? {
                 return Ok((!row.is_tombstone()).then_some(row.value));
             }
         }
@@ -51,21 +51,21 @@ impl Version for LsmVersion {
             Bound::Excluded(key) => successor(&key),
             Bound::Unbounded => Slice::empty(),
         };
-        Box::new(Reading::new(self.clone(), start..end.into()))
+        Box::new(RangeReader::new(self.clone(), start..end.into()))
     }
 
     fn first_key_in_tables(&self, from: &[u8]) -> io::Result<Option<Slice>> {
         let mut first_keys = Vec::new();
         for table in self.first_tables(from) {
             let row = table.range(Slice::from(from)..).next().transpose();
-            first_keys.extend(row.map_err(in_table(table))?.map(|row| row.key.user_key));
+            first_keys.extend(row.map_err(map_read_error(table))?.map(|row| row.key.user_key));
         }
         Ok(first_keys.into_iter().min())
     }
 
     fn verify(&self, keys: Range<Slice>) -> io::Result<()> {
         let mut tables = self.runs.iter().flat_map(|run| tables_in(run, &keys));
-        tables.try_for_each(|table| self.verified.ensure(table))
+        tables.try_for_each(|table| self.verified.verify_unless_recent(table))
     }
 
     fn runs(&self) -> usize {
@@ -84,14 +84,14 @@ impl Version for LsmVersion {
             .unwrap_or_default();
         let first_new = self.dead_ranges.next_table.swap(after_newest, Ordering::Relaxed);
         let may_have_one =
-            |table: &&Table| table.id() >= first_new && table.tombstone_count() >= REMOVED_MIN as u64;
+            |table: &&Table| table.id() >= first_new && table.tombstone_count() >= REMOVED_ROWS_MIN as u64;
         for table in self.tables().filter(may_have_one) {
             let end = successor(table.metadata.key_range.max());
-            let rows = table.scan().map_err(in_table(table))?;
+            let rows = table.scan().map_err(map_read_error(table))?;
             let removed = rows.filter(|row| row.as_ref().map_or(true, |row| row.is_tombstone()));
-            for row in removed.step_by(REMOVED_MIN) {
-                let start = row.map_err(in_table(table))?.key.user_key;
-                Reading::new(self.clone(), start..end.clone())
+            for row in removed.step_by(REMOVED_ROWS_MIN) {
+                let start = row.map_err(map_read_error(table))?.key.user_key;
+                RangeReader::new(self.clone(), start..end.clone())
                     .next()
                     .transpose()?;
             }
@@ -110,7 +110,7 @@ impl Version for LsmVersion {
 
 impl LsmVersion {
     /// Creates the only version of a read-only tree from its `runs`.
-    pub(super) fn of(runs: Vec<Run>) -> LsmVersion {
+    pub(super) fn from_runs(runs: Vec<Run>) -> LsmVersion {
         LsmVersion {
             runs: runs.into(),
             ..LsmVersion::default()
@@ -118,7 +118,7 @@ impl LsmVersion {
     }
 
     /// Returns the current version of `tree`, as the successor of `self`.
-    pub(super) fn renewed(&self, tree: &AnyTree) -> LsmVersion {
+    pub(super) fn next_version(&self, tree: &AnyTree) -> LsmVersion {
         let version = tree.current_version();
         let runs = version.iter_levels().flat_map(|level| level.iter());
         let newest = LsmVersion {
@@ -150,7 +150,7 @@ impl LsmVersion {
     /// The newest row of each of these `keys`, in all tables but the `skipped` ones.
     pub(super) fn rows(&self, keys: &Range<Slice>, skipped: &[u64]) -> Rows {
         // The oldest runs are the largest. They are merged last, so that most rows take a single comparison.
-        let runs = self.runs.iter().filter_map(|run| rows_of(run, keys, skipped));
+        let runs = self.runs.iter().filter_map(|run| rows_of_run(run, keys, skipped));
         let rows = runs.reduce(|newer, older| Box::new(merge(newer, older)));
         rows.unwrap_or_else(|| Box::new(iter::empty()))
     }
@@ -190,7 +190,7 @@ fn successor(key: &[u8]) -> Slice {
 
 /// Returns the rows of a run in a range of `keys`, or `None` if no tables but `skipped` ones overlap that
 /// range.
-fn rows_of(run: &[Table], keys: &Range<Slice>, skipped: &[u64]) -> Option<Rows> {
+fn rows_of_run(run: &[Table], keys: &Range<Slice>, skipped: &[u64]) -> Option<Rows> {
     let tables = tables_in(run, keys)
         .iter()
         .filter(|table| !skipped.contains(&table.id()));
@@ -202,7 +202,7 @@ fn rows_of(run: &[Table], keys: &Range<Slice>, skipped: &[u64]) -> Option<Rows> 
     let rows = tables.into_iter().flat_map(move |table| {
         table
             .range(range.clone())
-            .map(move |row| row.map_err(in_table(&table)))
+            .map(move |row| row.map_err(map_read_error(&table)))
     });
     Some(Box::new(rows.map(|row| {
         let row = row?;

@@ -59,16 +59,16 @@ async fn changes_gather_for_a_while_unless_somebody_waits_for_a_sync() {
     let memtable = memtable(1500);
     let begun = Instant::now();
     memtable.add(P, id(1), |_| {});
-    memtable.gather(FLUSH_DELAY).await;
+    memtable.wait_for_flush_work(FLUSH_DELAY).await;
     assert_eq!(begun.elapsed(), FLUSH_DELAY);
     memtable.request_sync();
-    memtable.gather(FLUSH_DELAY).await;
+    memtable.wait_for_flush_work(FLUSH_DELAY).await;
     assert_eq!(begun.elapsed(), FLUSH_DELAY);
 
     let (_, sync) = memtable.begin_flush().unwrap().unwrap();
     memtable.end_flush(sync);
     assert!(memtable.begin_flush().unwrap().is_none(), "all is done");
-    let idle = tokio::time::timeout(Duration::from_secs(10), memtable.gather(FLUSH_DELAY));
+    let idle = tokio::time::timeout(Duration::from_secs(10), memtable.wait_for_flush_work(FLUSH_DELAY));
     assert!(idle.await.is_err());
 }
 
@@ -82,7 +82,7 @@ async fn changes_do_not_gather_while_the_memtable_fills_up() {
         tokio::time::sleep(FLUSH_DELAY / 2).await;
         add(&memtable, &"v".repeat(800));
     };
-    tokio::join!(memtable.gather(FLUSH_DELAY), filling);
+    tokio::join!(memtable.wait_for_flush_work(FLUSH_DELAY), filling);
     assert_eq!(begun.elapsed(), FLUSH_DELAY / 2);
     assert!(!memtable.is_full());
 }
@@ -132,7 +132,7 @@ fn what_is_on_its_way_into_the_engine_is_not_read_after_a_snapshot() {
 #[tokio::test(start_paused = true)]
 async fn the_first_change_wakes_the_flusher() {
     let memtable = memtable(1500);
-    let gathered = tokio::time::timeout(3 * FLUSH_DELAY, memtable.gather(FLUSH_DELAY));
+    let gathered = tokio::time::timeout(3 * FLUSH_DELAY, memtable.wait_for_flush_work(FLUSH_DELAY));
     let change = async {
         tokio::time::sleep(FLUSH_DELAY).await;
         add(&memtable, "v");

@@ -223,7 +223,7 @@ fn a_flush_that_fails_is_no_sync() {
 fn a_panic_of_the_engine_is_reported_as_a_failure() {
     let memtable = Memtable::new(1, &[]);
     let flush = || {
-        let _report = flusher::ReportPanic(&memtable);
+        let _report = flusher::PanicReporter(&memtable);
         panic!("as this test wants it");
     };
     assert!(thread::scope(|scope| scope.spawn(flush).join().is_err()));
@@ -297,7 +297,7 @@ fn applied_entries_move_into_the_engine_by_themselves() {
 
 #[test]
 fn the_flusher_has_a_longer_delay_for_a_larger_store() {
-    let seconds = [0, 10 << 20, 1 << 40].map(|engine_bytes| flusher::delay(engine_bytes).as_secs());
+    let seconds = [0, 10 << 20, 1 << 40].map(|engine_bytes| flusher::flush_delay(engine_bytes).as_secs());
     assert_eq!(seconds, [1, 40, 600]);
 }
 

@@ -215,7 +215,7 @@ fn other_files_are_ignored() {
 /// cannot be synced.
 pub(super) fn diverted(test_dir: &TestDirectory, device: &str) -> Wal {
     let (mut wal, _, _) = test_dir.open();
-    wal.divert(device);
+    wal.divert_to_failing_device(device);
     wal
 }
 

@@ -285,13 +285,13 @@ fn an_open_log_notices_that_a_segment_was_removed_or_replaced_by_a_copy() {
         let log = TestDirectory::new(200);
         let newest = log.write_synced(0..12).last().unwrap().segment;
         let (wal, _, _) = log.open();
-        wal.check_names().unwrap();
+        wal.check_segment_files().unwrap();
         let segment = log.segment(if is_replaced { newest } else { 1 });
         let content = fs::read(&segment).unwrap();
         fs::remove_file(&segment).unwrap();
         if is_replaced {
             fs::write(&segment, content).unwrap();
         }
-        assert_matches!(wal.check_names(), Err(WalError::MissingSegment { file }) if file == segment);
+        assert_matches!(wal.check_segment_files(), Err(WalError::MissingSegment { file }) if file == segment);
     }
 }

@@ -1,7 +1,7 @@
 //! Reads jump over long stretches of removed keys, and still find every key that exists.
 
 use super::*;
-use crate::disk::lsm::dead_ranges::{DeadRange, REMOVED_MIN};
+use crate::disk::lsm::dead_ranges::{DeadRange, REMOVED_ROWS_MIN};
 use lsm_tree::compaction::{CompactionStrategy, MoveDown, PullDown};
 use std::ops::Range;
 
@@ -76,7 +76,7 @@ fn old_and_new_versions_answer_like_maps_whatever_reads_have_learnt() {
 fn a_long_stretch_of_removed_keys_is_one_range_until_its_tables_are_merged() {
     let dir = tempfile::tempdir().unwrap();
     let tree = LsmTree::open(dir.path()).unwrap();
-    let long = REMOVED_MIN as u16;
+    let long = REMOVED_ROWS_MIN as u16;
     set(&tree, 0..KEYS, Some(1));
     set(&tree, (100..99 + long).chain(1000..1000 + long), None);
     rows(&*tree.version(), 0..KEYS);
@@ -105,7 +105,7 @@ fn each_new_table_is_searched_once_for_ranges_before_any_read() {
     tree.version().find_dead_ranges().unwrap();
     assert_eq!(known(&tree), [(0, 512), (1000, 1999)]);
     tree.version.lock().dead_ranges.retain(|_| false);
-    set(&tree, 2500..2500 + REMOVED_MIN as u16, None);
+    set(&tree, 2500..2500 + REMOVED_ROWS_MIN as u16, None);
     tree.version().find_dead_ranges().unwrap();
     assert_eq!(known(&tree), [(2500, 2755)]);
 }
@@ -137,7 +137,7 @@ fn removed_keys_stay_removed_when_only_the_tables_of_their_values_are_merged() {
     tree.compact_all().unwrap();
     set(&tree, 0..KEYS, Some(2));
     let compact = |strategy: Arc<dyn CompactionStrategy>| {
-        tree.compact_by(|| tree.tree.compact(strategy, NO_READERS))
+        tree.run_checked_compaction(|| tree.tree.compact(strategy, NO_READERS))
             .unwrap();
     };
     compact(Arc::new(MoveDown(0, 5)));

@@ -110,11 +110,11 @@ fn space_is_reclaimed_once_a_table_is_readable_again() {
 fn a_fault_that_has_passed_causes_no_rewrite_of_cold_data() {
     let dir = tempfile::tempdir().unwrap();
     let tree = after_a_fault(dir.path());
-    for value in 0..NEW_TABLES {
+    for value in 0..NEW_TABLES_PER_MERGE {
         write(&tree, [(200, Some(value))]);
     }
     while tree.compact().unwrap() {}
-    assert!(tree.version().runs() < NEW_TABLES.into());
+    assert!(tree.version().runs() < NEW_TABLES_PER_MERGE.into());
     assert!(dir.path().join("tables/0").exists());
 }
 

@@ -53,7 +53,7 @@ fn it_answers_like_a_map_through_compactions_and_restarts() {
             0 => tree.compact_all().unwrap(),
             1..10 => {
                 while tree.compact().unwrap() {}
-                assert!(tree.version().runs() <= NEW_TABLES.into());
+                assert!(tree.version().runs() <= NEW_TABLES_PER_MERGE.into());
             }
             _ => {}
         }
@@ -179,13 +179,13 @@ fn small_tables_without_common_keys_are_merged_only_with_others_that_make_reads_
     // An older table that has their range.
     write(&tree, [(0, Some(0)), (99, Some(0))]);
     while tree.compact().unwrap() {}
-    for key in 1..=2 * NEW_TABLES {
+    for key in 1..=2 * NEW_TABLES_PER_MERGE {
         write(&tree, [(key, Some(0))]);
         assert!(!tree.compact().unwrap(), "{key}");
     }
-    for runs in 2..=NEW_TABLES {
+    for runs in 2..=NEW_TABLES_PER_MERGE {
         write(&tree, [(1, Some(runs))]);
-        assert_eq!(tree.compact().unwrap(), runs == NEW_TABLES, "{runs}");
+        assert_eq!(tree.compact().unwrap(), runs == NEW_TABLES_PER_MERGE, "{runs}");
     }
 }
 
@@ -193,14 +193,14 @@ fn small_tables_without_common_keys_are_merged_only_with_others_that_make_reads_
 fn small_bursts_of_removals_seldom_make_a_compaction_rewrite_the_other_tables() {
     let dir = tempfile::tempdir().unwrap();
     let tree = LsmTree::open(dir.path()).unwrap();
-    for value in 1..NEW_TABLES {
+    for value in 1..NEW_TABLES_PER_MERGE {
         write(&tree, [(0, Some(value)), (99, Some(value))]);
     }
-    for tables in NEW_TABLES..=NEW_TABLES_WITH_BURSTS {
+    for tables in NEW_TABLES_PER_MERGE..=NEW_TABLES_MAX_WITH_BURSTS {
         write(&tree, (0..=u8::MAX).map(|key| (key, None)));
         assert_eq!(
             tree.compact().unwrap(),
-            tables == NEW_TABLES_WITH_BURSTS,
+            tables == NEW_TABLES_MAX_WITH_BURSTS,
             "{tables}"
         );
     }
@@ -372,17 +372,17 @@ fn a_short_read_is_damage_only_in_a_truncated_table_and_an_errno_never_is() {
     let short = || lsm_tree::Error::Io(UnexpectedEof.into());
     let invalid = || lsm_tree::Error::Io(io::Error::from_raw_os_error(22));
     let harmless = [
-        error::in_table(table)(short()),
-        error::in_table(table)(invalid()),
+        error::map_read_error(table)(short()),
+        error::map_read_error(table)(invalid()),
         io_error(invalid()),
-        in_new_table(short()),
-        with_damaged_file(dir.path(), short()),
+        flush_error(short()),
+        open_error(dir.path(), short()),
     ];
     for error in harmless {
         assert!(!error::is_damage(&error), "{error}");
     }
     fs::write(&*table.path, "short").unwrap();
-    let truncated = error::in_table(table)(short());
-    assert_eq!(in_new_table(truncated.into()).kind(), InvalidData);
-    assert_eq!(with_damaged_file(dir.path(), short()).kind(), InvalidData);
+    let truncated = error::map_read_error(table)(short());
+    assert_eq!(flush_error(truncated.into()).kind(), InvalidData);
+    assert_eq!(open_error(dir.path(), short()).kind(), InvalidData);
 }

@@ -70,7 +70,7 @@ fn with_checksum(tree: &LsmTree, table: &Table, checksum: u128) -> Table {
 
 /// Lists the `table` unchecked, as older releases do.
 fn list(tree: &LsmTree, table: Table) -> TableFile {
-    tree.register(&[table]).unwrap();
+    tree.register_tables(&[table]).unwrap();
     let manifest = Manifest::read(&tree.tree.tree_config().path).unwrap();
     manifest.tables().next().unwrap()
 }
@@ -147,7 +147,7 @@ fn a_node_starts_with_an_unproven_table_that_is_as_old_as_its_manifest() {
 #[test]
 fn a_flush_lists_the_right_checksum_after_any_short_writes_and_refuses_stale_sectors() {
     let (_dir, tree) = new_tree();
-    let mut written = Digest::default();
+    let mut written = RowDigest::default();
     written.add(&large_row(1));
     let check = |table| new_tables::check_flushed(&tree.tree, vec![table], &written);
     let listed = list(&tree, check(table_with(&tree, 1, MANY_CUTS)).unwrap().remove(0));
@@ -163,7 +163,7 @@ fn a_flush_lists_the_right_checksum_after_any_short_writes_and_refuses_stale_sec
 #[test]
 fn a_compaction_corrects_only_the_content_that_its_sources_have() {
     let (dir, tree) = new_tree();
-    let merged = Merged {
+    let merged = CompactionTables {
         sources: vec![table_with(&tree, 1, &[])],
         results: vec![table_with(&tree, 1, MANY_CUTS)],
         is_last_level: false,
@@ -212,7 +212,7 @@ fn each_result_of_a_compaction_agrees_with_its_sources_despite_concurrent_flushe
 fn the_scrub_postpones_only_the_tables_that_a_compaction_may_still_correct() {
     let (_dir, tree) = new_tree();
     let old = list(&tree, table_with(&tree, 1, ONE_CUT));
-    let compaction = Unchecked::from_now_on(&tree.tree);
+    let compaction = UncheckedTablesGuard::from_now_on(&tree.tree);
     let new = list(&tree, table_with(&tree, 2, ONE_CUT));
     assert!(!old.manifest.exists());
     assert!(files::verify(&old).unwrap().unwrap().prove().is_some());
