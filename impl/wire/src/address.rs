@@ -18,7 +18,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 /// The prefix that marks the path of a Unix socket in the text of an address.
-const UNIX: &str = "unix:";
+const UNIX_PREFIX: &str = "unix:";
 
 /// The address of a server.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
@@ -94,7 +94,7 @@ impl FromStr for Address {
     fn from_str(text: &str) -> Result<Address, AddressError> {
         let error = || AddressError(text.to_owned());
         let text = text.trim();
-        if let Some(path) = text.strip_prefix(UNIX) {
+        if let Some(path) = text.strip_prefix(UNIX_PREFIX) {
             return match path.strip_prefix("//").unwrap_or(path) {
                 "" => Err(error()),
                 path => Ok(Address::Unix(path.into())),
@@ -139,7 +139,7 @@ impl fmt::Display for Address {
         match self {
             Address::Ip(address) => address.fmt(f),
             Address::Name(name, port) => write!(f, "{name}:{port}"),
-            Address::Unix(path) => write!(f, "{UNIX}{}", path.display()),
+            Address::Unix(path) => write!(f, "{UNIX_PREFIX}{}", path.display()),
         }
     }
 }

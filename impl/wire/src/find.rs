@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// Stands for a node whose id is not known.
-const ANY: NodeId = NodeId(0);
+const UNKNOWN_NODE: NodeId = NodeId(0);
 
 impl Nodes {
     /// Returns the nodes of a running cluster, as listed by the first node at `addresses` that answers.
@@ -50,7 +50,7 @@ pub async fn layout(
         async move {
             loop {
                 let request = UpgradeRequest::Layout { later_than: None };
-                let attempt = backoff.attempt(ANY);
+                let attempt = backoff.attempt(UNKNOWN_NODE);
                 let why = match ask_stranger(address, cluster, credentials, request, attempt).await {
                     Ok(UpgradeReply::Layout(cluster, layout)) => {
                         return Ok(Ok((cluster, *layout)));
@@ -66,7 +66,7 @@ pub async fn layout(
                     Ok(_) => "it sent a wrong reply".to_owned(),
                     Err(why) => why,
                 };
-                backoff.note_failure(ANY, attempt);
+                backoff.note_failure(UNKNOWN_NODE, attempt);
                 backoff.wait().await;
                 if backoff.remaining().is_none() {
                     return Err(format!("{address}: {why}"));

@@ -23,7 +23,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 pub const PARENTS_MAX: usize = 8;
 
 /// Whether this process begins spans for requests that have none.
-static BEGINS: AtomicBool = AtomicBool::new(false);
+static BEGINS_ROOT_SPANS: AtomicBool = AtomicBool::new(false);
 
 /// Names a span to another process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,7 +39,7 @@ pub struct Span(Option<Context>);
 
 /// From now on, requests that have no span get one.
 pub fn begin_spans() {
-    BEGINS.store(true, Ordering::Relaxed);
+    BEGINS_ROOT_SPANS.store(true, Ordering::Relaxed);
 }
 
 impl Span {
@@ -52,7 +52,7 @@ impl Span {
         });
         match current {
             Some(current) => Span::begin(name, &current),
-            None if BEGINS.load(Ordering::Relaxed) => Span::begin(name, &Context::new()),
+            None if BEGINS_ROOT_SPANS.load(Ordering::Relaxed) => Span::begin(name, &Context::new()),
             None => Span::default(),
         }
     }

@@ -46,12 +46,12 @@ impl<R: Read> Lines<R> {
         }
     }
 
-    fn wrong(&self, why: impl std::fmt::Display) -> io::Error {
+    fn line_error(&self, why: impl std::fmt::Display) -> io::Error {
         io::Error::new(ErrorKind::InvalidData, format!("line {} {why}", self.number))
     }
 
     /// Replaces the text by the next part of the file.
-    fn decode(&mut self) -> io::Result<()> {
+    fn decode_next_chunk(&mut self) -> io::Result<()> {
         let bytes = self.source.fill_buf()?;
         let is_last = bytes.is_empty();
         self.text.clear();
@@ -79,7 +79,7 @@ impl<R: Read> Lines<R> {
             let end = text.bytes().position(|byte| matches!(byte, b'\r' | b'\n'));
             line += &text[..end.unwrap_or(text.len())];
             if line.len() > self.line_bytes_max {
-                return Err(self.wrong(format_args!("is longer than {} bytes", self.line_bytes_max)));
+                return Err(self.line_error(format_args!("is longer than {} bytes", self.line_bytes_max)));
             }
             if let Some(end) = end {
                 self.is_after_cr = text[end..].starts_with('\r');
@@ -88,12 +88,12 @@ impl<R: Read> Lines<R> {
             }
             self.taken = self.text.len();
             match self.rest {
-                Rest::Unread => self.decode()?,
+                Rest::Unread => self.decode_next_chunk()?,
                 Rest::Nothing if line.is_empty() => return Ok(None),
                 Rest::Nothing => break,
                 Rest::Malformed => {
                     let encoding = self.decoder.encoding().name();
-                    return Err(self.wrong(format_args!(
+                    return Err(self.line_error(format_args!(
                         "is not {encoding}, or is cut off: save the whole file as UTF-8"
                     )));
                 }

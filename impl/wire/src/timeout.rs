@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 
 /// The cap on every timeout. A caller may pass any larger duration to mean "for ever".
-pub(crate) const LONGEST: Duration = Duration::from_secs(365 * 24 * 60 * 60);
+pub(crate) const TIMEOUT_MAX: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
 /// The time limits of one attempt to reach a server. An attempt has stages: the lookup of a name, the
 /// connection, the TLS handshake and the reply. The attempt ends when one stage makes no progress for too
@@ -23,7 +23,7 @@ pub struct Timeout {
 impl Timeout {
     /// Creates the timeout of an attempt that begins now, and may take all of `total`.
     pub fn of(total: Duration) -> Timeout {
-        let total = total.min(LONGEST);
+        let total = total.min(TIMEOUT_MAX);
         Timeout {
             began: Instant::now(),
             total,
@@ -69,16 +69,16 @@ impl Timeout {
 
     /// Returns the deadline of a stage that may go without progress for `allowed` after `since`. Also returns
     /// the limit that sets this deadline: `allowed`, or the total time.
-    fn end(&self, since: Instant, allowed: Duration) -> (Instant, Duration) {
+    fn stage_deadline(&self, since: Instant, allowed: Duration) -> (Instant, Duration) {
         let ends = [(self.began + self.total, self.total), (since + allowed, allowed)];
         ends.into_iter()
             .min_by_key(|(end, _)| *end)
             .expect("there are two")
     }
 
-    /// As [`Timeout::end`], for the reply.
-    pub(crate) fn end_of_reply(&self, since: Instant) -> (Instant, Duration) {
-        self.end(since, self.silence + self.wait)
+    /// As [`Timeout::stage_deadline`], for the reply.
+    pub(crate) fn reply_deadline(&self, since: Instant) -> (Instant, Duration) {
+        self.stage_deadline(since, self.silence + self.wait)
     }
 
     /// Runs a stage before the request. `what` names it in the error.
@@ -87,7 +87,7 @@ impl Timeout {
         what: impl Fn() -> String,
         work: impl Future<Output = io::Result<T>>,
     ) -> io::Result<T> {
-        let (end, _) = self.end(Instant::now(), self.silence);
+        let (end, _) = self.stage_deadline(Instant::now(), self.silence);
         timeout_at(end, work).await.unwrap_or_else(|_| {
             let why = format!("{} has timed out", what());
             Err(io::Error::new(io::ErrorKind::TimedOut, why))
@@ -114,7 +114,7 @@ mod tests {
             ended.map_err(|error| error.to_string())
         };
         let began = Instant::now();
-        assert_eq!(timeout.end_of_reply(began), (began + 3 * SECOND, 3 * SECOND));
+        assert_eq!(timeout.reply_deadline(began), (began + 3 * SECOND, 3 * SECOND));
         assert_eq!(stage(SECOND).await, Ok(()));
         assert!(!timeout.has_run_long());
         assert_eq!(stage(3 * SECOND).await.unwrap_err(), "the lookup has timed out");

@@ -1,6 +1,6 @@
 //! An operation's deadline, and its pauses between two rounds of attempts.
 
-use crate::timeout::{LONGEST, Timeout};
+use crate::timeout::{TIMEOUT_MAX, Timeout};
 use katakv_core::NodeId;
 use katakv_platform as platform;
 use rand::RngExt;
@@ -27,7 +27,7 @@ pub struct Backoff {
 impl Backoff {
     pub fn new(budget: Duration) -> Backoff {
         Backoff {
-            deadline: Instant::now() + budget.min(LONGEST),
+            deadline: Instant::now() + budget.min(TIMEOUT_MAX),
             delay: BACKOFF_MIN,
             slow: Vec::new(),
         }

@@ -133,16 +133,16 @@ impl PendingCalls {
 
     /// Begins a call. If there are too many, its request waits for earlier ones.
     pub(crate) fn begin(self: &Arc<Self>) -> Call {
-        self.begin_in(&mut self.state.lock())
+        self.begin_locked(&mut self.state.lock())
     }
 
     /// Begins a call, if its request can be sent at once.
     pub(crate) fn try_begin(self: &Arc<Self>) -> Option<Call> {
         let mut state = self.state.lock();
-        (state.calls < IN_FLIGHT_MAX).then(|| self.begin_in(&mut state))
+        (state.calls < IN_FLIGHT_MAX).then(|| self.begin_locked(&mut state))
     }
 
-    fn begin_in(self: &Arc<Self>, state: &mut State) -> Call {
+    fn begin_locked(self: &Arc<Self>, state: &mut State) -> Call {
         let calls = Arc::clone(self);
         let id = state.next;
         state.next += 1;
@@ -181,7 +181,7 @@ impl PendingCalls {
 
     /// Passes a reply to its call, or drops it if the call was given up. A reply to a request that was never
     /// made is an error.
-    pub(crate) fn answer(&self, mut frame: ServerFrame) -> Result<(), String> {
+    pub(crate) fn deliver_reply(&self, mut frame: ServerFrame) -> Result<(), String> {
         let mut state = self.state.lock();
         if frame.id >= state.next {
             return Err(format!("a reply to request {}, which was never made", frame.id));
@@ -205,15 +205,15 @@ impl PendingCalls {
 
     /// Fails every call because the connection broke. The first reason is kept.
     pub(crate) fn fail(&self, why: &str) {
-        self.end(why, true);
+        self.fail_calls(why, true);
     }
 
     /// Fails every call as not executed, because the other end has said that it executed none of them.
     pub(crate) fn reject_all(&self, why: &str) {
-        self.end(why, false);
+        self.fail_calls(why, false);
     }
 
-    fn end(&self, why: &str, may_have_applied: bool) {
+    fn fail_calls(&self, why: &str, may_have_applied: bool) {
         let mut state = self.state.lock();
         let why = state.broken.get_or_insert_with(|| why.to_owned()).clone();
         let sent = mem::take(&mut state.sent).into_values();
@@ -257,12 +257,12 @@ impl Call {
             state.unsent.insert(self.id, (frame, sender));
             state.wake_writer();
         }
-        let (mut end, mut within) = timeout.end_of_reply(Instant::now());
+        let (mut end, mut within) = timeout.reply_deadline(Instant::now());
         loop {
             if let Ok(reply) = timeout_at(end, &mut reply).await {
                 return reply.expect("only the end of this call drops its sender");
             }
-            match self.calls.progress_at().map(|at| timeout.end_of_reply(at)) {
+            match self.calls.progress_at().map(|at| timeout.reply_deadline(at)) {
                 Some(later) if later.0 > end => (end, within) = later,
                 _ => break,
             }

@@ -137,7 +137,7 @@ impl Endpoint {
                     .heard_at()
                     .is_some_and(|at| at < within.began());
                 self.has_lost_one.fetch_or(had_worked, Ordering::Relaxed);
-                self.discard(|other| Arc::ptr_eq(other, &connection));
+                self.discard_connections(|other| Arc::ptr_eq(other, &connection));
             }
             // A program that cannot read the hello closes the connection, and has executed nothing.
             Err(CallError::Broken { sent: true, .. }) if connection.calls.claim_version_probe() => {
@@ -145,7 +145,7 @@ impl Endpoint {
                     .or_silence(super::CONNECT_TIMEOUT)
                     .with_wait(Duration::ZERO);
                 let probe = async { versions::probe(self.connect(within).await.ok()?).await };
-                let (end, _) = within.end_of_reply(Instant::now());
+                let (end, _) = within.reply_deadline(Instant::now());
                 if let Ok(Some(mismatch)) = Box::pin(timeout_at(end, probe)).await {
                     return Ok(ClientReply::Failed(mismatch.into()));
                 }
@@ -168,8 +168,8 @@ impl Endpoint {
             request,
         };
         let connected = self.connect(within).await?;
-        let (end, within) = within.end_of_reply(Instant::now());
-        let answer = timeout_at(end, versions::ask(connected, &frame)).await;
+        let (end, within) = within.reply_deadline(Instant::now());
+        let answer = timeout_at(end, versions::send_upgrade_request(connected, &frame)).await;
         answer.unwrap_or(Err(CallError::TimedOut { sent: true, within }))
     }
 
@@ -186,7 +186,7 @@ impl Endpoint {
                 Some(connector) => connector.connect(),
                 None => Socket::connect(&self.address, within).await,
             };
-            super::secure(socket, self.security.as_ref(), within).await
+            super::establish_stream(socket, self.security.as_ref(), within).await
         })
     }
 
@@ -232,7 +232,7 @@ impl Endpoint {
         }
         match self.connect(within).await {
             Ok(connected) => {
-                let connection = Arc::new(Connection::over(connected, progress::FIRST_ID));
+                let connection = Arc::new(Connection::from_stream(connected, progress::FIRST_ID));
                 *state = State::Connected(connection.clone());
                 Ok(connection)
             }
@@ -251,12 +251,12 @@ impl Endpoint {
 
     /// Discards the connections that have been silent since `attempt` began.
     pub fn discard_silent(&self, attempt: Timeout) {
-        self.discard(|connection| connection.calls.inflow.heard_at() < Some(attempt.began()));
+        self.discard_connections(|connection| connection.calls.inflow.heard_at() < Some(attempt.began()));
     }
 
     /// Discards the connections that `may_be_dead`, so that later calls get new ones. Calls in flight stay on
     /// their connections.
-    fn discard(&self, may_be_dead: impl Fn(&Arc<Connection>) -> bool) {
+    fn discard_connections(&self, may_be_dead: impl Fn(&Arc<Connection>) -> bool) {
         for state in &self.connections {
             // Skip a locked slot: another call is connecting there, so it does not hold the dead connection.
             // Waiting for that call may take longer than the caller's timeout.

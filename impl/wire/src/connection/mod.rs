@@ -48,11 +48,14 @@ impl Connection {
     pub async fn open(address: impl Into<Address>) -> Result<Connection, CallError> {
         let within = Timeout::of(2 * CONNECT_TIMEOUT).or_silence(CONNECT_TIMEOUT);
         let socket = Socket::connect(&address.into(), within).await;
-        Ok(Connection::over(secure(socket, None, within).await?, 0))
+        Ok(Connection::from_stream(
+            establish_stream(socket, None, within).await?,
+            0,
+        ))
     }
 
     /// Starts a connection over an open stream. Its first request has the id `first_id`.
-    fn over((from, to): (ReadHalf, WriteHalf), first_id: u64) -> Connection {
+    fn from_stream((from, to): (ReadHalf, WriteHalf), first_id: u64) -> Connection {
         let mut hello = Vec::new();
         frame::encode(&mut hello, &Hello::Client);
         let calls = Arc::new(PendingCalls::beginning_at(first_id));
@@ -101,7 +104,7 @@ impl Drop for Connection {
 
 /// Turns the result of a connection attempt into a stream, without sending a request. With `security`,
 /// performs the TLS handshake, and checks that the peer's certificate is that of the given `Holder`.
-async fn secure(
+async fn establish_stream(
     socket: io::Result<Socket>,
     security: Option<&(Credentials, Holder)>,
     within: Timeout,
@@ -156,7 +159,7 @@ async fn read_replies(from: ReadHalf, calls: Arc<PendingCalls>) {
                 reply: ClientReply::GoAway,
                 ..
             })) => return calls.reject_all("the other end is stopping"),
-            Ok(Some(frame)) => match calls.answer(frame) {
+            Ok(Some(frame)) => match calls.deliver_reply(frame) {
                 Ok(()) => continue,
                 Err(why) => why,
             },

@@ -9,7 +9,7 @@ use crate::wire::{UpgradeFrame, UpgradeReply};
 use tokio::io::AsyncWriteExt;
 
 /// Sends a request about upgrades on a new connection.
-pub(super) async fn ask(
+pub(super) async fn send_upgrade_request(
     (mut from, mut to): (ReadHalf, WriteHalf),
     request: &UpgradeFrame,
 ) -> Result<UpgradeReply, CallError> {

@@ -82,7 +82,7 @@ impl Held {
 }
 
 /// The placeholder that [`Nodes`] has for the address of a removed node.
-fn nowhere() -> Address {
+fn removed_node_address() -> Address {
     SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0)).into()
 }
 
@@ -91,7 +91,8 @@ impl Layout {
     /// since has a later version.
     pub fn of(Nodes { addresses, placement }: &Nodes) -> Layout {
         let listed = |(node, address): (u8, &Address)| {
-            let is_removed = *address == nowhere() && placement.partitions_of(NodeId(node)).next().is_none();
+            let is_removed =
+                *address == removed_node_address() && placement.partitions_of(NodeId(node)).next().is_none();
             ListedNode {
                 address: (!is_removed).then(|| address.clone()),
                 redis: None,
@@ -117,7 +118,7 @@ impl Layout {
     /// group.
     pub fn to_nodes(&self) -> Nodes {
         let placement = self.placement();
-        let address = |node| self.address(node).cloned().unwrap_or_else(nowhere);
+        let address = |node| self.address(node).cloned().unwrap_or_else(removed_node_address);
         Nodes {
             addresses: placement.nodes().map(address).collect(),
             placement,

@@ -136,7 +136,7 @@ impl Placement {
             return Err(PlacementError::Partitions { found });
         }
         for (partition, configured) in Partition::all().zip(configured) {
-            placement.replicas[usize::from(partition.0)] = replicas(nodes, partition, configured)?;
+            placement.replicas[usize::from(partition.0)] = check_replicas(nodes, partition, configured)?;
         }
         let mut unused = placement
             .nodes()
@@ -237,7 +237,7 @@ impl Placement {
 }
 
 /// Checks the replicas of one partition.
-fn replicas(
+fn check_replicas(
     nodes: usize,
     partition: Partition,
     configured: &[u8],

@@ -45,7 +45,7 @@ impl Plan {
         for (partition, moving) in layout.moves() {
             match Some(moving.to) == leaving {
                 true => plan.undone.push(partition),
-                false => plan.add(partition, moving.from, moving.to),
+                false => plan.add_move(partition, moving.from, moving.to),
             }
         }
         plan
@@ -54,8 +54,8 @@ impl Plan {
     /// Plans moves until no node has two partitions more than another.
     pub fn to_balance(layout: &Layout) -> Plan {
         let mut plan = Plan::new(layout, None);
-        while let Some((partition, from, to)) = plan.next_to_balance() {
-            plan.add(partition, from, to);
+        while let Some((partition, from, to)) = plan.next_balancing_move() {
+            plan.add_move(partition, from, to);
         }
         plan
     }
@@ -67,16 +67,16 @@ impl Plan {
     /// Fails with the reason if no node can take one of the partitions.
     pub fn to_empty(layout: &Layout, node: NodeId, heir: Option<NodeId>) -> Result<Plan, String> {
         let mut plan = Plan::new(layout, Some(node));
-        for partition in plan.held_by(node) {
+        for partition in plan.partitions_held_by(node) {
             let others = plan.nodes.iter().copied().chain(heir);
             let others = others.filter(|other| !plan.members[usize::from(partition.0)].contains(*other));
-            let to = others.min_by_key(|other| (Some(*other) != heir, plan.held_by(*other).len()));
+            let to = others.min_by_key(|other| (Some(*other) != heir, plan.partitions_held_by(*other).len()));
             let no_place = || {
                 format!(
                     "{partition} needs {REPLICAS} nodes, and only two would be left. Use `katakv node replace`"
                 )
             };
-            plan.add(partition, node, to.ok_or_else(no_place)?);
+            plan.add_move(partition, node, to.ok_or_else(no_place)?);
         }
         Ok(plan)
     }
@@ -94,17 +94,17 @@ impl Plan {
         })
     }
 
-    fn held_by(&self, node: NodeId) -> Vec<Partition> {
+    fn partitions_held_by(&self, node: NodeId) -> Vec<Partition> {
         let holds = |partition: &Partition| self.members[usize::from(partition.0)].contains(node);
         Partition::all().filter(holds).collect()
     }
 
-    fn next_to_balance(&self) -> Option<(Partition, NodeId, NodeId)> {
+    fn next_balancing_move(&self) -> Option<(Partition, NodeId, NodeId)> {
         let nodes = || self.nodes.iter().copied();
-        let from = nodes().max_by_key(|node| self.held_by(*node).len())?;
-        let to = nodes().min_by_key(|node| self.held_by(*node).len())?;
-        let many = self.held_by(from);
-        let few = self.held_by(to);
+        let from = nodes().max_by_key(|node| self.partitions_held_by(*node).len())?;
+        let to = nodes().min_by_key(|node| self.partitions_held_by(*node).len())?;
+        let many = self.partitions_held_by(from);
+        let few = self.partitions_held_by(to);
         let moved = |partition: &Partition| {
             self.moves
                 .iter()
@@ -118,7 +118,7 @@ impl Plan {
         (many.len() > few.len() + 1).then_some((*partition, from, to))
     }
 
-    fn add(&mut self, partition: Partition, from: NodeId, to: NodeId) {
+    fn add_move(&mut self, partition: Partition, from: NodeId, to: NodeId) {
         let members = &mut self.members[usize::from(partition.0)];
         *members = Members::new(members.replicas.map(|node| if node == from { to } else { node }));
         self.moves.push(PlannedMove { partition, from, to });
@@ -193,7 +193,7 @@ mod tests {
     fn balancing_takes_as_few_moves_as_the_new_nodes_need() {
         for nodes in 3..=30 {
             let plan = Plan::to_balance(&layout(nodes).now());
-            let counts = Vec::from_iter(plan.nodes.iter().map(|node| plan.held_by(*node).len()));
+            let counts = Vec::from_iter(plan.nodes.iter().map(|node| plan.partitions_held_by(*node).len()));
             assert!(
                 counts.iter().max().unwrap() - counts.iter().min().unwrap() <= 1,
                 "{counts:?}"

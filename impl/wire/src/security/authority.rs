@@ -30,12 +30,12 @@ const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 /// How long an authority's certificate is valid.
 const AUTHORITY_DAYS: u32 = 3650;
 /// How far in the past a new certificate's validity begins, because the machines' clocks may differ.
-const BACKDATED: Duration = DAY;
+const CLOCK_SKEW_MARGIN: Duration = DAY;
 
 const AUTHORITY: &str = "authority";
 /// The prefix of an authority's name. An authority made by 0.1.0 has exactly this name.
 const AUTHORITY_NAME: &str = "KataKV authority";
-const HOSTS: &str = "hosts";
+const HOSTS_FILE: &str = "hosts";
 
 /// Which credentials a cluster needs.
 #[derive(Clone, Debug)]
@@ -54,7 +54,7 @@ pub struct Wanted {
 }
 
 /// The hosts at which `katakv dev` is reached. They are always among the hosts.
-const LOCAL: [&str; 2] = ["localhost", "127.0.0.1"];
+const LOCAL_HOSTS: [&str; 2] = ["localhost", "127.0.0.1"];
 
 impl Default for Wanted {
     fn default() -> Wanted {
@@ -97,8 +97,8 @@ pub fn issue(dir: &Path, wanted: &Wanted) -> Result<Vec<String>, AuthorityError>
             line.role = *role;
         }
     }
-    let hosts = hosts(dir, wanted)?;
-    let processes = processes(dir, wanted, &tokens);
+    let hosts = update_hosts(dir, wanted)?;
+    let processes = process_holders(dir, wanted, &tokens);
     if let Some(name) = wanted
         .renew
         .iter()
@@ -139,7 +139,7 @@ pub fn issue(dir: &Path, wanted: &Wanted) -> Result<Vec<String>, AuthorityError>
                 let _ = fs::remove_file(own.join(CERTIFICATE));
                 new_key(&own.join(KEY))?
             };
-            let certificate = certificate(*holder, &hosts, wanted.days)?.signed_by(&key, issuer)?;
+            let certificate = certificate_params(*holder, &hosts, wanted.days)?.signed_by(&key, issuer)?;
             // While the authority is being replaced, `ca.pem` lists the old one and the new. The operator
             // removes the old one at the end.
             let accepted = has(CA)
@@ -147,9 +147,9 @@ pub fn issue(dir: &Path, wanted: &Wanted) -> Result<Vec<String>, AuthorityError>
                 .transpose()?
                 .unwrap_or_default();
             if !accepted.contains(ca.trim()) {
-                write(&own.join(CA), &format!("{accepted}{ca}"), PUBLIC)?;
+                write(&own.join(CA), &format!("{accepted}{ca}"), PUBLIC_FILE_MODE)?;
             }
-            write(&own.join(CERTIFICATE), &certificate.pem(), PUBLIC)?;
+            write(&own.join(CERTIFICATE), &certificate.pem(), PUBLIC_FILE_MODE)?;
         }
         if let Holder::Client(role) = holder
             && !has(TOKEN)
@@ -159,8 +159,12 @@ pub fn issue(dir: &Path, wanted: &Wanted) -> Result<Vec<String>, AuthorityError>
             tokens.0.push(TokenLine::new(name, *role, &token));
             // Write the list before the token file, so that an interruption never leaves a token that the
             // list lacks.
-            write(&dir.join(TOKENS), &tokens.text(), PUBLIC)?;
-            write(&own.join(TOKEN), &format!("{}\n", hex::encode(token.0)), SECRET)?;
+            write(&dir.join(TOKENS), &tokens.text(), PUBLIC_FILE_MODE)?;
+            write(
+                &own.join(TOKEN),
+                &format!("{}\n", hex::encode(token.0)),
+                SECRET_FILE_MODE,
+            )?;
             is_new = true;
         }
         changed.extend(is_new.then(|| name.clone()));
@@ -172,7 +176,7 @@ pub fn issue(dir: &Path, wanted: &Wanted) -> Result<Vec<String>, AuthorityError>
         let file = own.join(TOKENS);
         // Write only if the content differs, because a node reloads its files whenever one of them changes.
         if fs::read_to_string(&file).ok() != Some(tokens.text()) {
-            write(&file, &tokens.text(), PUBLIC)?;
+            write(&file, &tokens.text(), PUBLIC_FILE_MODE)?;
         }
     }
     Ok(changed)
@@ -180,13 +184,13 @@ pub fn issue(dir: &Path, wanted: &Wanted) -> Result<Vec<String>, AuthorityError>
 
 /// Returns the hosts at which routers and nodes are reached, and saves them in the file `hosts`. Hosts from
 /// earlier runs are included, so that a renewal drops none.
-fn hosts(dir: &Path, wanted: &Wanted) -> Result<Vec<String>, AuthorityError> {
-    let file = dir.join(HOSTS);
+fn update_hosts(dir: &Path, wanted: &Wanted) -> Result<Vec<String>, AuthorityError> {
+    let file = dir.join(HOSTS_FILE);
     let before = match file.exists() {
         true => files::read(&file)?,
         false => String::new(),
     };
-    let known = LOCAL
+    let known = LOCAL_HOSTS
         .into_iter()
         .chain(text::entries(&before).map(|(_, host)| host));
     let mut hosts: Vec<String> = known.map(str::to_owned).chain(wanted.hosts.clone()).collect();
@@ -194,13 +198,13 @@ fn hosts(dir: &Path, wanted: &Wanted) -> Result<Vec<String>, AuthorityError> {
     hosts.dedup();
     let text: String = hosts.iter().map(|host| format!("{host}\n")).collect();
     if text != before {
-        write(&file, &text, PUBLIC)?;
+        write(&file, &text, PUBLIC_FILE_MODE)?;
     }
     Ok(hosts)
 }
 
 /// Returns the name and the holder of every process directory in `dir` that exists or is wanted.
-fn processes(dir: &Path, wanted: &Wanted, tokens: &Tokens) -> Vec<(String, Holder)> {
+fn process_holders(dir: &Path, wanted: &Wanted, tokens: &Tokens) -> Vec<(String, Holder)> {
     let nodes = (0..IDS_MAX).filter_map(|id| {
         let name = format!("node{id}");
         let id = u8::try_from(id).ok()?;
@@ -251,7 +255,7 @@ fn open_authority(
     let key = new_key(&dir.join(KEY))?;
     let params = params(&unique_name(&key));
     let text = params.self_signed(&key)?.pem();
-    write(&dir.join(CA), &text, PUBLIC)?;
+    write(&dir.join(CA), &text, PUBLIC_FILE_MODE)?;
     changed.push(AUTHORITY.to_owned());
     Ok((text, Issuer::new(params, key)))
 }
@@ -265,7 +269,7 @@ fn unique_name(key: &KeyPair) -> String {
 fn new_key(file: &Path) -> Result<KeyPair, AuthorityError> {
     // Use P-256, because the default, P-384, makes each handshake slow.
     let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
-    write(file, &key.serialize_pem(), SECRET)?;
+    write(file, &key.serialize_pem(), SECRET_FILE_MODE)?;
     Ok(key)
 }
 
@@ -279,7 +283,11 @@ fn read_key(file: &Path) -> Result<KeyPair, AuthorityError> {
     })
 }
 
-fn certificate(holder: Holder, hosts: &[String], days: u32) -> Result<CertificateParams, rcgen::Error> {
+fn certificate_params(
+    holder: Holder,
+    hosts: &[String],
+    days: u32,
+) -> Result<CertificateParams, rcgen::Error> {
     let mut names = vec![holder.to_string()];
     if !matches!(holder, Holder::Client(_)) {
         names.extend(hosts.iter().cloned());
@@ -311,14 +319,14 @@ fn certificate(holder: Holder, hosts: &[String], days: u32) -> Result<Certificat
 
 fn set_lifetime(params: &mut CertificateParams, days: u32) {
     let now = SystemTime::now();
-    params.not_before = (now - BACKDATED).into();
+    params.not_before = (now - CLOCK_SKEW_MARGIN).into();
     params.not_after = (now + DAY * days).into();
 }
 
 /// The permissions of a file that only its owner may read.
-const SECRET: u32 = 0o600;
+const SECRET_FILE_MODE: u32 = 0o600;
 /// The permissions of any other file.
-const PUBLIC: u32 = 0o644;
+const PUBLIC_FILE_MODE: u32 = 0o644;
 
 /// Replaces a file atomically, because a running process may read it at any time.
 fn write(file: &Path, text: &str, mode: u32) -> Result<(), AuthorityError> {

@@ -1,6 +1,6 @@
 //! The credentials of this process, which are reloaded when their files change.
 
-use super::files::{CredentialsError, Files, TOKENS, Version, read_tokens};
+use super::files::{CredentialsError, Files, FilesFingerprint, TOKENS, read_tokens};
 use super::holder::Holder;
 use super::tokens::Tokens;
 use crate::wire::{AccessToken, Role};
@@ -40,7 +40,7 @@ impl Credentials {
     /// [`CredentialsError`]
     pub fn open(dir: impl Into<PathBuf>) -> Result<Credentials, CredentialsError> {
         let dir = dir.into();
-        let version = Version::of(&dir);
+        let version = FilesFingerprint::of(&dir);
         let files = Files::read(&dir)?;
         let shared = Arc::new(Shared {
             holder: files.holder,
@@ -132,19 +132,19 @@ impl Shared {
     }
 
     /// When the certificate or its authority expires, if that is soon.
-    fn end(&self) -> Option<End> {
+    fn imminent_expiry(&self) -> Option<Expiry> {
         let left = self
             .files()
-            .ends()?
+            .expiry_if_soon()?
             .as_secs()
             .checked_sub(UnixTime::now().as_secs());
-        Some(left.map_or(End::Past, |seconds| End::InDays(seconds / (24 * 60 * 60))))
+        Some(left.map_or(Expiry::Past, |seconds| Expiry::InDays(seconds / (24 * 60 * 60))))
     }
 }
 
 /// When a certificate expires.
 #[derive(Debug, PartialEq, Eq)]
-enum End {
+enum Expiry {
     InDays(u64),
     Past,
 }
@@ -152,17 +152,17 @@ enum End {
 /// Polls the files, reloads them when they change, and warns before the certificate expires.
 struct Watcher {
     /// The version of the files that are in memory.
-    loaded: Version,
+    loaded: FilesFingerprint,
     /// The version of the files at the last check.
-    seen: Version,
+    seen: FilesFingerprint,
     /// The version of the unusable files that were last reported.
-    reported: Option<Version>,
+    reported: Option<FilesFingerprint>,
     /// When the certificate's expiry was last checked.
     end_checked: Option<Instant>,
 }
 
 impl Watcher {
-    fn new(loaded: Version) -> Watcher {
+    fn new(loaded: FilesFingerprint) -> Watcher {
         Watcher {
             loaded,
             seen: loaded,
@@ -180,8 +180,8 @@ impl Watcher {
             let file = shared.dir.join(super::files::CERTIFICATE);
             let what = format!("{}: the certificate or its authority", file.display());
             match self.check_expiry(&shared, Instant::now()) {
-                Some(End::InDays(days)) => tracing::warn!("{what} ends in {days} days. Renew it"),
-                Some(End::Past) => tracing::error!("{what} has ended. Nobody accepts it: renew it"),
+                Some(Expiry::InDays(days)) => tracing::warn!("{what} ends in {days} days. Renew it"),
+                Some(Expiry::Past) => tracing::error!("{what} has ended. Nobody accepts it: renew it"),
                 None => {}
             }
             drop(shared);
@@ -192,7 +192,7 @@ impl Watcher {
     /// Reloads the files if they have changed. Unusable files are tried again on each call, but the reason is
     /// returned only once.
     fn reload(&mut self, shared: &Shared) -> Option<String> {
-        let found = Version::of(&shared.dir);
+        let found = FilesFingerprint::of(&shared.dir);
         // Wait until two checks see the same version, because a file that is still being written changes
         // again.
         if mem::replace(&mut self.seen, found) != found || found == self.loaded {
@@ -206,7 +206,7 @@ impl Watcher {
     }
 
     /// Returns when the certificate expires, if that is soon and a warning is due.
-    fn check_expiry(&mut self, shared: &Shared, now: Instant) -> Option<End> {
+    fn check_expiry(&mut self, shared: &Shared, now: Instant) -> Option<Expiry> {
         if self
             .end_checked
             .is_some_and(|checked| now - checked < WARNING_INTERVAL)
@@ -214,7 +214,7 @@ impl Watcher {
             return None;
         }
         self.end_checked = Some(now);
-        shared.end()
+        shared.imminent_expiry()
     }
 }
 
@@ -233,7 +233,7 @@ mod tests {
         };
         authority::issue(dir, &wanted).unwrap();
         let credentials = Credentials::open(dir.join("node0")).unwrap();
-        let watcher = Watcher::new(Version::of(credentials.dir()));
+        let watcher = Watcher::new(FilesFingerprint::of(credentials.dir()));
         (credentials, watcher)
     }
 
@@ -281,7 +281,7 @@ mod tests {
         let (credentials, mut watcher) = open(dir.path(), 10);
         let now = Instant::now();
         let mut check = |after| watcher.check_expiry(&credentials.0, now + after);
-        assert_matches!(check(Duration::ZERO), Some(End::InDays(9 | 10)));
+        assert_matches!(check(Duration::ZERO), Some(Expiry::InDays(9 | 10)));
         assert_eq!(check(WARNING_INTERVAL / 2), None);
         assert!(check(WARNING_INTERVAL).is_some());
     }

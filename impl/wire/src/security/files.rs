@@ -97,7 +97,7 @@ impl Files {
         let key = PrivateKeyDer::from_pem_slice(read_secret(&file(KEY))?.as_bytes());
         let key = key.map_err(|_| invalid(KEY, "has no private key in PEM format"))?;
 
-        let provider = Arc::new(provider());
+        let provider = Arc::new(crypto_provider());
         let verifier = WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider));
         let verifier = verifier
             .build()
@@ -159,7 +159,7 @@ impl Files {
     }
 
     /// When the certificate or its authority expires, if that is soon.
-    pub(super) fn ends(&self) -> Option<UnixTime> {
+    pub(super) fn expiry_if_soon(&self) -> Option<UnixTime> {
         expiry_before(&*self.verifier, &self.chain, renewal_horizon())
             .ok()
             .flatten()
@@ -205,11 +205,11 @@ pub(super) fn holder_of(certificate: &Path) -> Option<Holder> {
 
 /// A fingerprint of the credential files, which changes whenever one of them does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Version([Option<(u64, i64, i64)>; 5]);
+pub(super) struct FilesFingerprint([Option<(u64, i64, i64)>; 5]);
 
-impl Version {
-    pub(super) fn of(dir: &Path) -> Version {
-        Version([CA, CERTIFICATE, KEY, TOKEN, TOKENS].map(|name| {
+impl FilesFingerprint {
+    pub(super) fn of(dir: &Path) -> FilesFingerprint {
+        FilesFingerprint([CA, CERTIFICATE, KEY, TOKEN, TOKENS].map(|name| {
             let metadata = fs::metadata(dir.join(name)).ok()?;
             Some((metadata.ino(), metadata.ctime(), metadata.ctime_nsec()))
         }))
@@ -221,7 +221,7 @@ impl Version {
     deprecated,
     reason = "it has no post-quantum key exchange; SECURITY.md says so"
 )]
-fn provider() -> CryptoProvider {
+fn crypto_provider() -> CryptoProvider {
     CryptoProvider {
         // Leave out P-384, which comes first by default, and is slow.
         kx_groups: vec![X25519, SECP256R1],

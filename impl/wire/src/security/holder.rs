@@ -22,12 +22,12 @@ impl Holder {
     /// The holder that the certificate names. `None` if it names nobody, or more than one.
     pub(crate) fn of(certificate: &CertificateDer<'_>) -> Option<Holder> {
         let certificate = webpki::EndEntityCert::try_from(certificate).ok()?;
-        let mut holders = certificate.valid_dns_names().filter_map(Holder::named);
+        let mut holders = certificate.valid_dns_names().filter_map(Holder::from_name);
         holders.next().filter(|_| holders.next().is_none())
     }
 
     /// The holder with this name, if there is one.
-    fn named(name: &str) -> Option<Holder> {
+    fn from_name(name: &str) -> Option<Holder> {
         let stem = name.strip_suffix(".katakv")?;
         let node = stem.strip_prefix("node-").and_then(|id| id.parse().ok());
         let client = stem.strip_suffix(".client").and_then(|role| role.parse().ok());
@@ -67,7 +67,7 @@ mod tests {
             .into_iter()
             .chain(clients)
         {
-            assert_eq!(Holder::named(&holder.to_string()), Some(holder));
+            assert_eq!(Holder::from_name(&holder.to_string()), Some(holder));
         }
         for nobody in [
             "node-02.katakv",
@@ -80,7 +80,7 @@ mod tests {
             "node-2.katakv.example.com",
             "node-2",
         ] {
-            assert_eq!(Holder::named(nobody), None, "{nobody}");
+            assert_eq!(Holder::from_name(nobody), None, "{nobody}");
         }
     }
 }

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 /// How often an open port is reported.
-const REMINDER_INTERVAL: Duration = Duration::from_secs(10 * 60);
+const OPEN_PORT_WARNING_INTERVAL: Duration = Duration::from_secs(10 * 60);
 
 /// Where a process has its credentials: the section `[security]` of the configuration file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -89,7 +89,7 @@ impl SecuritySettings {
 pub async fn warn_if_open(address: Address, credentials: Option<Credentials>) {
     while credentials.is_none() && !address.is_local() {
         tracing::warn!("INSECURE: anyone who reaches {address} can read and delete everything");
-        tokio::time::sleep(REMINDER_INTERVAL).await;
+        tokio::time::sleep(OPEN_PORT_WARNING_INTERVAL).await;
     }
 }
 

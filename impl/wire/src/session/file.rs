@@ -91,7 +91,7 @@ pub fn load(path: &Path) -> Result<Session, SessionFileError> {
 /// Root could replace even `/dev/null` or `/dev/stdin`. So a character device is written to, and a link to a pipe or
 /// into `/proc` is never replaced.
 pub fn store(path: &Path, session: &Session) -> Result<(), SessionFileError> {
-    let target = target_of(path);
+    let target = file_to_replace(path);
     let replace = || -> io::Result<()> {
         if fs::metadata(&target).is_ok_and(|file| file.file_type().is_char_device()) {
             return fs::write(&target, format!("{session}\n"));
@@ -118,7 +118,7 @@ fn must_not_be_replaced(target: &Path) -> bool {
 }
 
 /// The file that [`store`] replaces. That is the link itself if its target is in a read-only folder.
-pub(super) fn target_of(path: &Path) -> PathBuf {
+pub(super) fn file_to_replace(path: &Path) -> PathBuf {
     let is_read_only = |folder: &Path| {
         tempfile::tempfile_in(folder).is_err_and(|error| {
             matches!(

@@ -4,7 +4,7 @@
 //! session file `FILE`, on its folder or on `FILE.lock` while it waits for the command.
 
 use super::SessionFileError;
-use super::file::target_of;
+use super::file::file_to_replace;
 use std::fs::{self, File, Permissions, TryLockError};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
@@ -36,7 +36,7 @@ pub async fn lock(path: &Path, timeout: Duration) -> Result<Lock, SessionFileErr
         // If this fails, `store` replaces the link.
         let _ = File::options().append(true).create(true).open(path);
     }
-    let mut name = target_of(path).into_os_string();
+    let mut name = file_to_replace(path).into_os_string();
     name.push(SUFFIX);
     let failed = |why| SessionFileError::Write {
         path: path.to_owned(),

@@ -94,7 +94,7 @@ impl FromStr for Session {
             return Err(TokenError::UnknownVersion);
         };
         match text.as_bytes().split_last_chunk::<9>() {
-            Some((covered, [b':', sum @ ..])) if hexadecimal(sum) == Some(crc32c::crc32c(covered).into()) => {
+            Some((covered, [b':', sum @ ..])) if parse_hex(sum) == Some(crc32c::crc32c(covered).into()) => {
                 let fields = covered.get(VERSION.len() + 1..);
                 fields.and_then(parse).ok_or(TokenError::Malformed)
             }
@@ -107,25 +107,25 @@ impl FromStr for Session {
 fn parse(mut text: &[u8]) -> Option<Session> {
     let text = &mut text;
     let mut session = Session::default();
-    if skip(text, b'-').is_none() {
-        let cluster = ClusterId(hexadecimal(text.split_off(..16)?)?);
-        let bootstrap = match skip(text, b'.') {
-            Some(()) => Some(BootstrapId(hexadecimal(text.split_off(..8)?)?.try_into().ok()?)),
+    if skip_byte(text, b'-').is_none() {
+        let cluster = ClusterId(parse_hex(text.split_off(..16)?)?);
+        let bootstrap = match skip_byte(text, b'.') {
+            Some(()) => Some(BootstrapId(parse_hex(text.split_off(..8)?)?.try_into().ok()?)),
             None => None,
         };
         session.history = Some(HistoryId { cluster, bootstrap });
     }
-    skip(text, b':')?;
+    skip_byte(text, b':')?;
     let mut previous = None;
     while !text.is_empty() {
         if previous.is_some() {
-            skip(text, b',')?;
+            skip_byte(text, b',')?;
         }
-        let partition = usize::try_from(number_after(text, b'p')?).ok()?;
-        skip(text, b'=')?;
-        let newest = position(text)?;
-        let in_doubt = match skip(text, b'~') {
-            Some(()) => Some(position(text).filter(|at| at.epoch < newest.epoch)?),
+        let partition = usize::try_from(take_prefixed_number(text, b'p')?).ok()?;
+        skip_byte(text, b'=')?;
+        let newest = take_position(text)?;
+        let in_doubt = match skip_byte(text, b'~') {
+            Some(()) => Some(take_position(text).filter(|at| at.epoch < newest.epoch)?),
             None => None,
         };
         if previous.replace(partition) >= Some(partition) {
@@ -137,16 +137,16 @@ fn parse(mut text: &[u8]) -> Option<Session> {
 }
 
 /// Takes `e2.17` from the start of `text`, if a cluster can reach that position.
-fn position(text: &mut &[u8]) -> Option<EntryId> {
-    let epoch = number_after(text, b'e').filter(|epoch| (1..=Epoch::LIMIT.0).contains(epoch))?;
-    let index = number_after(text, b'.').filter(|index| (1..=Index::LIMIT.0).contains(index))?;
+fn take_position(text: &mut &[u8]) -> Option<EntryId> {
+    let epoch = take_prefixed_number(text, b'e').filter(|epoch| (1..=Epoch::LIMIT.0).contains(epoch))?;
+    let index = take_prefixed_number(text, b'.').filter(|index| (1..=Index::LIMIT.0).contains(index))?;
     Some(EntryId::new(Epoch(epoch), Index(index)))
 }
 
 /// Takes `sign` and a decimal number without leading zeros from the start of `text`.
-fn number_after(text: &mut &[u8], sign: u8) -> Option<u64> {
-    skip(text, sign)?;
-    if skip(text, b'0').is_some() {
+fn take_prefixed_number(text: &mut &[u8], sign: u8) -> Option<u64> {
+    skip_byte(text, sign)?;
+    if skip_byte(text, b'0').is_some() {
         return Some(0);
     }
     let mut number = 0_u64;
@@ -157,13 +157,13 @@ fn number_after(text: &mut &[u8], sign: u8) -> Option<u64> {
     (number > 0).then_some(number)
 }
 
-fn skip(text: &mut &[u8], sign: u8) -> Option<()> {
+fn skip_byte(text: &mut &[u8], sign: u8) -> Option<()> {
     let [first, rest @ ..] = *text else { return None };
     (*first == sign).then(|| *text = rest)
 }
 
 /// Parses up to 16 hexadecimal digits in lower case.
-fn hexadecimal(digits: &[u8]) -> Option<u64> {
+fn parse_hex(digits: &[u8]) -> Option<u64> {
     digits.iter().try_fold(0, |number, digit| match digit {
         b'0'..=b'9' => Some(number << 4 | u64::from(digit - b'0')),
         b'a'..=b'f' => Some(number << 4 | u64::from(digit - b'a' + 10)),

@@ -26,12 +26,12 @@ pub struct Inflow(Arc<Shared>);
 
 #[derive(Debug, Default)]
 struct Shared {
-    times: Mutex<Times>,
+    times: Mutex<InflowTimes>,
     backlog: Notify,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-struct Times {
+struct InflowTimes {
     heard: Option<Instant>,
     /// Since when the reader has been behind, or when the backlog was last noted.
     behind: Option<Instant>,
@@ -42,7 +42,7 @@ impl Inflow {
     /// Wraps `reader`, so that this `Inflow` sees the bytes that arrive.
     pub fn watch(&self, reader: ReadHalf) -> ReadHalf {
         let inflow = self.clone();
-        Box::new(Watched { reader, inflow })
+        Box::new(WatchedReader { reader, inflow })
     }
 
     /// Waits for the first byte of the next frame. Returns `false` if the connection has ended instead.
@@ -79,12 +79,12 @@ impl Inflow {
     }
 }
 
-struct Watched {
+struct WatchedReader {
     reader: ReadHalf,
     inflow: Inflow,
 }
 
-impl AsyncRead for Watched {
+impl AsyncRead for WatchedReader {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,

@@ -20,12 +20,12 @@ use tokio::time::timeout;
 const SLOW_AFTER: Duration = Duration::from_millis(100);
 
 /// The result of a lookup. The error is a string, because it is cloned for several callers.
-type Found = Result<Vec<SocketAddr>, String>;
+type LookupResult = Result<Vec<SocketAddr>, String>;
 
 #[derive(Debug, Default)]
-struct Name {
+struct LookupState {
     /// The channel that will receive the result of the running lookup.
-    running: Option<watch::Receiver<Option<Found>>>,
+    running: Option<watch::Receiver<Option<LookupResult>>>,
     earlier: Option<Vec<SocketAddr>>,
 }
 
@@ -33,18 +33,18 @@ struct Name {
 pub(super) async fn addresses(name: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
     /// The state of each host and port. No entry is removed: each name is from a configuration or from the
     /// list of nodes, so there are few.
-    type ByHostAndPort = BTreeMap<(String, u16), Arc<Mutex<Name>>>;
-    static NAMES: Mutex<ByHostAndPort> = Mutex::new(BTreeMap::new());
+    type LookupsByHostAndPort = BTreeMap<(String, u16), Arc<Mutex<LookupState>>>;
+    static LOOKUPS: Mutex<LookupsByHostAndPort> = Mutex::new(BTreeMap::new());
     let server = (name.to_owned(), port);
-    let known = Arc::clone(NAMES.lock().entry(server.clone()).or_default());
+    let known = Arc::clone(LOOKUPS.lock().entry(server.clone()).or_default());
     let look_up = move || server.to_socket_addrs().map(Vec::from_iter);
-    find(&known, look_up).await
+    join_or_start_lookup(&known, look_up).await
 }
 
 /// Waits for the running lookup of `name`, or starts `look_up` if there is none. Falls back on earlier
 /// addresses if the lookup is slow or fails.
-async fn find(
-    name: &Arc<Mutex<Name>>,
+async fn join_or_start_lookup(
+    name: &Arc<Mutex<LookupState>>,
     look_up: impl FnOnce() -> io::Result<Vec<SocketAddr>> + Send + 'static,
 ) -> io::Result<Vec<SocketAddr>> {
     let earlier = name.lock().earlier.clone();
@@ -53,7 +53,10 @@ async fn find(
             let mut known = name.lock();
             match known.running.clone() {
                 Some(running) => running,
-                None => known.running.insert(begin(Arc::clone(name), look_up)?).clone(),
+                None => known
+                    .running
+                    .insert(start_lookup(Arc::clone(name), look_up)?)
+                    .clone(),
             }
         };
         let found = running
@@ -74,10 +77,10 @@ async fn find(
     }
 }
 
-fn begin(
-    name: Arc<Mutex<Name>>,
+fn start_lookup(
+    name: Arc<Mutex<LookupState>>,
     look_up: impl FnOnce() -> io::Result<Vec<SocketAddr>> + Send + 'static,
-) -> io::Result<watch::Receiver<Option<Found>>> {
+) -> io::Result<watch::Receiver<Option<LookupResult>>> {
     let (result, running) = watch::channel(None);
     thread::Builder::new().name("lookup".into()).spawn(move || {
         let found = look_up().map_err(|error| error.to_string());
@@ -103,18 +106,22 @@ mod tests {
             (name_server, move || answer.recv().map_err(io::Error::other))
         };
         let (name_server, look_up) = slow();
-        assert!(timeout(2 * SLOW_AFTER, find(&name, look_up)).await.is_err());
-        let second = find(&name, || panic!("the first lookup has not ended"));
+        assert!(
+            timeout(2 * SLOW_AFTER, join_or_start_lookup(&name, look_up))
+                .await
+                .is_err()
+        );
+        let second = join_or_start_lookup(&name, || panic!("the first lookup has not ended"));
         let (found, _) = tokio::join!(biased; second, async { name_server.send(old.clone()) });
         assert_eq!(found.unwrap(), old);
 
         let (name_server, look_up) = slow();
-        assert_eq!(find(&name, look_up).await.unwrap(), old);
+        assert_eq!(join_or_start_lookup(&name, look_up).await.unwrap(), old);
         let mut running = name.lock().running.clone().unwrap();
         name_server.send(new.clone()).unwrap();
         running.changed().await.unwrap();
         let (name_server, look_up) = slow();
-        assert_eq!(find(&name, look_up).await.unwrap(), new);
+        assert_eq!(join_or_start_lookup(&name, look_up).await.unwrap(), new);
 
         let mut running = name.lock().running.clone().unwrap();
         drop(name_server);
@@ -126,9 +133,11 @@ mod tests {
     async fn a_lookup_that_fails_at_once_is_an_error_only_without_earlier_addresses() {
         let name = Arc::default();
         let refused = || Err(io::ErrorKind::ConnectionRefused.into());
-        assert!(find(&name, refused).await.is_err());
+        assert!(join_or_start_lookup(&name, refused).await.is_err());
         let address = SocketAddr::from(([127, 0, 0, 1], 1));
-        find(&name, move || Ok(vec![address])).await.unwrap();
-        assert_eq!(find(&name, refused).await.unwrap(), [address]);
+        join_or_start_lookup(&name, move || Ok(vec![address]))
+            .await
+            .unwrap();
+        assert_eq!(join_or_start_lookup(&name, refused).await.unwrap(), [address]);
     }
 }

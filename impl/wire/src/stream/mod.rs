@@ -36,7 +36,7 @@ pub async fn accept(
     let certificate = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
     let holder = certificate.and_then(Holder::of);
     let holder = holder.ok_or_else(|| io::Error::other("its certificate names no node, router or client"))?;
-    let (reader, writer) = encrypted(stream);
+    let (reader, writer) = split_tls_stream(stream);
     Ok(Some((reader, writer, Some(holder))))
 }
 
@@ -53,7 +53,7 @@ pub async fn accept_anyone(
         .accept(socket.into_duplex()?)
         .await?;
     let name = stream.get_ref().1.server_name().map(str::to_owned);
-    Ok((encrypted(stream), name))
+    Ok((split_tls_stream(stream), name))
 }
 
 /// Sets up a connection that this process has opened. With credentials, performs the TLS handshake, in which
@@ -70,7 +70,7 @@ pub async fn connect(
     let handshake = connector.connect(holder.server_name(), socket.into_duplex()?);
     let connected = within.stage(|| "the handshake".into(), handshake).await;
     let failed = |error: io::Error| io::Error::new(error.kind(), format!("no TLS with {holder}: {error}"));
-    Ok(encrypted(connected.map_err(failed)?))
+    Ok(split_tls_stream(connected.map_err(failed)?))
 }
 
 /// Whether `error` says that the other end rejected this process's certificate. If so, the other end has read
@@ -99,7 +99,7 @@ pub fn is_certificate_rejected(error: &io::Error) -> bool {
     )
 }
 
-fn encrypted<S>(stream: S) -> (ReadHalf, WriteHalf)
+fn split_tls_stream<S>(stream: S) -> (ReadHalf, WriteHalf)
 where
     S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
 {
@@ -162,7 +162,7 @@ mod tests {
     async fn what_a_slow_reader_has_yet_to_take_is_sent_once() {
         let (own, mut other) = duplex(100);
         // Like TLS, it takes everything, and passes on what the system has room for.
-        let (reader, mut writer) = encrypted(BufWriter::new(own));
+        let (reader, mut writer) = split_tls_stream(BufWriter::new(own));
         let (first, second) = ([1; 60], [2; 60]);
         let sending = async {
             writer.write_all(&first).await.unwrap();

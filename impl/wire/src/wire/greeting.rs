@@ -48,13 +48,13 @@ impl Release {
 
     /// The release of this program.
     pub const OWN: Release = Release([
-        number(env!("CARGO_PKG_VERSION_MAJOR")),
-        number(env!("CARGO_PKG_VERSION_MINOR")),
-        number(env!("CARGO_PKG_VERSION_PATCH")),
+        parse_number(env!("CARGO_PKG_VERSION_MAJOR")),
+        parse_number(env!("CARGO_PKG_VERSION_MINOR")),
+        parse_number(env!("CARGO_PKG_VERSION_PATCH")),
     ]);
 }
 
-const fn number(digits: &str) -> u16 {
+const fn parse_number(digits: &str) -> u16 {
     match u16::from_str_radix(digits, 10) {
         Ok(number) => number,
         Err(_) => panic!("Cargo has checked the version"),

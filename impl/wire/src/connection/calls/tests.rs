@@ -13,7 +13,7 @@ async fn call(calls: &Arc<PendingCalls>, byte: u8) -> JoinHandle<Result<ClientRe
 
 fn answer(calls: &PendingCalls, id: u64) {
     let reply = ClientReply::GoAway;
-    calls.answer(ServerFrame { id, reply }).unwrap();
+    calls.deliver_reply(ServerFrame { id, reply }).unwrap();
 }
 
 #[tokio::test(start_paused = true)]
@@ -102,7 +102,7 @@ async fn signs_of_progress_keep_a_call_waiting_until_its_whole_time_is_up() {
         let server = async {
             for _ in 0..signs {
                 sleep(silence / 2).await;
-                calls.answer(progress::sign()).unwrap();
+                calls.deliver_reply(progress::sign()).unwrap();
             }
             std::future::pending().await
         };

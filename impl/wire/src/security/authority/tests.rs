@@ -28,7 +28,7 @@ fn makes_what_is_missing_and_renews_only_what_is_asked_for() {
     );
 
     assert!(issue(dir, &wanted(&[])).unwrap().is_empty());
-    let ends = || Files::read(&dir.join("node1")).unwrap().ends();
+    let ends = || Files::read(&dir.join("node1")).unwrap().expiry_if_soon();
     assert_eq!(ends(), None);
     let soon = Wanted {
         days: 20,
@@ -75,7 +75,7 @@ fn a_renewal_takes_away_no_host_and_no_authority() {
     fs::write(&accepted, &both).unwrap();
     issue(dir, &wanted(&["node0"])).unwrap();
     assert_eq!(fs::read_to_string(&accepted).unwrap(), both);
-    let hosts = hosts(dir, &wanted(&[])).unwrap();
+    let hosts = update_hosts(dir, &wanted(&[])).unwrap();
     assert_eq!(hosts, ["127.0.0.1", "db.example.com", "localhost"]);
 }
 
