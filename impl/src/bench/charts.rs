@@ -16,9 +16,9 @@ const AXES: [Axis; 4] = [
 ];
 
 /// The title of a chart's measurement, and a function that reads it from a report.
-type Measured = (&'static str, fn(&Report) -> f64);
+type Metric = (&'static str, fn(&Report) -> f64);
 
-const MEASURED: [Measured; 2] = [
+const METRICS: [Metric; 2] = [
     ("operations per second", |report| {
         report.puts.per_second + report.gets.per_second
     }),
@@ -32,7 +32,7 @@ const MEASURED: [Measured; 2] = [
 ];
 
 /// Charts for each quantity that was varied while the others stayed as in the first report.
-pub fn of(reports: &[Report]) -> String {
+pub fn render(reports: &[Report]) -> String {
     let mut text = String::new();
     for (place, axis) in AXES.iter().enumerate() {
         let others_are_first = |report: &&Report| {
@@ -43,7 +43,7 @@ pub fn of(reports: &[Report]) -> String {
         let mut varied: Vec<&Report> = reports.iter().filter(others_are_first).collect();
         varied.sort_by_key(|report| axis.1(report));
         if varied.first().map(|report| axis.1(report)) != varied.last().map(|report| axis.1(report)) {
-            let charts = MEASURED.map(|measured| chart(*axis, measured, &varied));
+            let charts = METRICS.map(|measured| chart(*axis, measured, &varied));
             text.extend(charts);
         }
     }
@@ -51,7 +51,7 @@ pub fn of(reports: &[Report]) -> String {
 }
 
 /// One chart, with a line for each system.
-fn chart((name, value): Axis, (title, measured): Measured, reports: &[&Report]) -> String {
+fn chart((name, value): Axis, (title, measured): Metric, reports: &[&Report]) -> String {
     let mut lines: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     for report in reports {
         let point = format!("{:.1}", measured(report));
@@ -99,7 +99,7 @@ mod tests {
             Report::of("fake".to_owned(), *load, measured)
         };
         let reports: Vec<Report> = (1..).zip(&loads).map(report).collect();
-        let charts = of(&reports);
+        let charts = render(&reports);
         let lines: Vec<&str> = charts
             .lines()
             .map(str::trim)

@@ -19,4 +19,4 @@ mod workload;
 pub use report::Report;
 #[cfg(feature = "against")]
 pub use servers::Servers;
-pub use workload::{StoreClient, Workload, Write, fill, measure};
+pub use workload::{StoreClient, Workload, Write, measure, preload_keys};

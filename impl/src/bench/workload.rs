@@ -51,7 +51,7 @@ pub enum Write {
 pub(super) const TTL: Duration = Duration::from_mins(10);
 
 /// The keys of a [`Write::Transaction`]. The hash tag puts the second one into the partition of `key`.
-pub(super) fn pair_of(key: &[u8]) -> [Vec<u8>; 2] {
+pub(super) fn transaction_keys(key: &[u8]) -> [Vec<u8>; 2] {
     [key.to_vec(), [b"{", key, b"}"].concat()]
 }
 
@@ -111,7 +111,7 @@ fn key(number: u64) -> String {
 ///
 /// # Errors
 /// Returns the error of a failed write.
-pub async fn fill<C: StoreClient>(load: Workload, clients: &[C]) -> Result<(), String> {
+pub async fn preload_keys<C: StoreClient>(load: Workload, clients: &[C]) -> Result<(), String> {
     let mut writers = JoinSet::new();
     for (first, mut client) in (0..FILL_WRITERS as u64).zip(clients.iter().cycle().cloned()) {
         writers.spawn(async move {

@@ -61,17 +61,17 @@ impl CliError {
     fn lost(error: impl Display, partition: Partition, range: LostRange) -> CliError {
         CliError {
             lost: Some((partition, range)),
-            ..CliError::new(Code::Lost, format!("{error}\n{AFTER_LOST}"))
+            ..CliError::new(Code::Lost, format!("{error}\n{LOST_ADVICE}"))
         }
     }
 }
 
 /// A warning that accompanies every advice to rebuild a node. Two rebuilds at once leave their partitions
 /// without a majority for good.
-pub(crate) const BEFORE_REBUILD: &str = "Before a rebuild, check with `katakv status` that all other nodes are up, and that \
+pub(crate) const REBUILD_WARNING: &str = "Before a rebuild, check with `katakv status` that all other nodes are up, and that \
 none is rebuilding. If a second node cannot start, rebuild neither: use `katakv recover`";
 
-const AFTER_LOST: &str = "Only their leader had acknowledged these entries, and a failover truncated them. \
+const LOST_ADVICE: &str = "Only their leader had acknowledged these entries, and a failover truncated them. \
 The session still names them. To go on without them, run the command again with --forget-lost.";
 
 impl From<Error> for CliError {

@@ -14,7 +14,7 @@ const GROUPS: [(&str, &str); 6] = [
 ];
 
 /// The position of the contributors' commands. Clap lists its own command `help` at position 999.
-pub(super) const AFTER_HELP: usize = 1000;
+pub(super) const CONTRIBUTOR_COMMANDS_ORDER: usize = 1000;
 
 /// Help text wraps at the width of the terminal, or at this column if the terminal is wider.
 const COLUMNS_MAX: usize = 100;

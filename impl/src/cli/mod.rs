@@ -42,7 +42,7 @@ use std::num::NonZeroUsize;
 use std::process::ExitCode;
 use std::thread;
 use std::time::Duration;
-use telemetry::Reporting;
+use telemetry::SpanReporter;
 use tokio::runtime::Builder;
 use tracing_subscriber::EnvFilter;
 use transfer::{export, import};
@@ -123,7 +123,7 @@ enum Command {
     Bench(bench::Args),
     Completions(completions::Args),
     Man(man::Args),
-    #[command(display_order = help::AFTER_HELP)]
+    #[command(display_order = help::CONTRIBUTOR_COMMANDS_ORDER)]
     Lockstep(lockstep::Args),
 }
 
@@ -151,7 +151,7 @@ pub fn main() -> ExitCode {
 /// Runs the command in `args`; the first one is the program's name. For programs that include this one.
 pub fn main_from(args: impl Iterator<Item = OsString>) -> ExitCode {
     let program = help::with_groups(Args::command());
-    let matches = args::typed::with_home(program).get_matches_from(args);
+    let matches = args::typed::with_tilde_expansion(program).get_matches_from(args);
     let args = Args::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     let is_server = matches!(args.command, Command::Serve(_) | Command::Router(_));
     if args.command.keeps_data() {
@@ -161,7 +161,7 @@ pub fn main_from(args: impl Iterator<Item = OsString>) -> ExitCode {
     }
     if is_server {
         release_memory::start();
-        stderr::never_wait();
+        stderr::make_nonblocking();
     }
     init_logs(if is_server { "info" } else { "warn" });
     let code = run(args.command).unwrap_or_else(|error| {
@@ -249,7 +249,7 @@ fn block_on(threads: usize, command: impl Future<Output = Result<Code, CliError>
         .build();
     let runtime = runtime.map_err(|error| CliError::failed(format!("cannot start: {error}")))?;
     let ended = runtime.block_on(async {
-        let reporting = Reporting::start()?;
+        let reporting = SpanReporter::start()?;
         let code = command.await;
         if let Some(reporting) = reporting {
             reporting.finish().await;

@@ -13,11 +13,11 @@ const WAITING_BYTES_MAX: usize = 1 << 20;
 const LAST_LINES_TIMEOUT: Duration = Duration::from_secs(1);
 
 static OUTLET: OnceLock<Outlet> = OnceLock::new();
-static DROPPED: AtomicU64 = AtomicU64::new(0);
+static DROPPED_LINES: AtomicU64 = AtomicU64::new(0);
 
 /// Makes writes to [`Stderr`] non-blocking from now on. They still block if the writer thread cannot be
 /// started.
-pub(super) fn never_wait() {
+pub(super) fn make_nonblocking() {
     // Drop the line if stderr fails, because its disk is full or its reader has exited.
     let write = |line: &[u8]| drop(io::stderr().write_all(line));
     if let Ok(outlet) = Outlet::new("stderr", WAITING_BYTES_MAX, write) {
@@ -45,13 +45,13 @@ impl Write for Stderr {
         let Some(outlet) = OUTLET.get() else {
             return io::stderr().write(line);
         };
-        let dropped = DROPPED.swap(0, Ordering::Relaxed);
+        let dropped = DROPPED_LINES.swap(0, Ordering::Relaxed);
         let note = match dropped {
             0 => String::new(),
             _ => format!("katakv: {dropped} lines were dropped here, because nobody read them\n"),
         };
         if !outlet.push([note.as_bytes(), line].concat()) {
-            DROPPED.fetch_add(dropped + 1, Ordering::Relaxed);
+            DROPPED_LINES.fetch_add(dropped + 1, Ordering::Relaxed);
         }
         Ok(line.len())
     }

@@ -17,32 +17,33 @@ use tokio::task::spawn_blocking;
 
 /// The environment variables that name the collector. The first one that is set wins. OpenTelemetry specifies
 /// these variables, and others that also apply here.
-const ENDPOINTS: [&str; 2] = [
+const ENDPOINT_VARIABLES: [&str; 2] = [
     "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT",
     "OTEL_EXPORTER_OTLP_ENDPOINT",
 ];
-const PROTOCOLS: [&str; 2] = [
+const PROTOCOL_VARIABLES: [&str; 2] = [
     "OTEL_EXPORTER_OTLP_TRACES_PROTOCOL",
     "OTEL_EXPORTER_OTLP_PROTOCOL",
 ];
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-pub(super) struct Reporting(SdkTracerProvider);
+pub(super) struct SpanReporter(SdkTracerProvider);
 
-impl Reporting {
+impl SpanReporter {
     /// Starts reporting spans, or returns `None` if no collector is named. Call it in the runtime that will
     /// do the work.
-    pub(super) fn start() -> Result<Option<Reporting>, CliError> {
-        let is = |name, value: &str| variable(name).is_some_and(|found| found.eq_ignore_ascii_case(value));
+    pub(super) fn start() -> Result<Option<SpanReporter>, CliError> {
+        let is =
+            |name, value: &str| env_variable(name).is_some_and(|found| found.eq_ignore_ascii_case(value));
         let is_off = is("OTEL_SDK_DISABLED", "true") || is("OTEL_TRACES_EXPORTER", "none");
-        let named = ENDPOINTS
+        let named = ENDPOINT_VARIABLES
             .into_iter()
-            .find_map(|name| Some((name, variable(name)?)));
+            .find_map(|name| Some((name, env_variable(name)?)));
         let Some((name, endpoint)) = named.filter(|_| !is_off) else {
             return Ok(None);
         };
-        let protocol = PROTOCOLS.into_iter().find_map(variable);
+        let protocol = PROTOCOL_VARIABLES.into_iter().find_map(env_variable);
         if !endpoint.starts_with("http://") || protocol.is_some_and(|protocol| protocol != "http/protobuf") {
             tracing::warn!(
                 "no spans are reported to {name}: they go by http/protobuf, and without TLS. Name a collector that passes them \
@@ -70,7 +71,7 @@ impl Reporting {
             .build();
         global::set_tracer_provider(provider.clone());
         begin_spans();
-        Ok(Some(Reporting(provider)))
+        Ok(Some(SpanReporter(provider)))
     }
 
     /// Sends the last spans.
@@ -84,7 +85,7 @@ impl Reporting {
 }
 
 /// Reads an environment variable. An empty one counts as not set.
-fn variable(name: &str) -> Option<String> {
+fn env_variable(name: &str) -> Option<String> {
     Some(env::var(name).ok()?.trim().to_owned()).filter(|value| !value.is_empty())
 }
 

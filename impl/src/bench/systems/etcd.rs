@@ -1,8 +1,8 @@
 //! etcd, in its own protocol, gRPC. The messages declare only the fields that are used. Their tags are those
 //! of etcd's `rpc.proto`.
 
-use super::katakv::{ReadKind, prefix_of};
-use crate::bench::workload::{StoreClient, TTL, Write, pair_of};
+use super::katakv::{ReadKind, scan_prefix};
+use crate::bench::workload::{StoreClient, TTL, Write, transaction_keys};
 use tonic::client::Grpc;
 use tonic::codegen::http::uri::PathAndQuery;
 use tonic::transport::{Channel, Endpoint};
@@ -102,7 +102,7 @@ impl Etcd {
     }
 
     /// Whether the member at the other end says that it is the leader.
-    pub async fn leads(&mut self) -> Result<bool, String> {
+    pub async fn is_leader(&mut self) -> Result<bool, String> {
         let status: StatusResponse = self
             .call("/etcdserverpb.Maintenance/Status", StatusRequest {})
             .await?;
@@ -144,7 +144,7 @@ impl StoreClient for Etcd {
                 self.call("/etcdserverpb.KV/Put", put(key, id)).await?
             }
             Write::Transaction => {
-                let success = pair_of(key)
+                let success = transaction_keys(key)
                     .map(|key| RequestOp {
                         put: Some(put(&key, 0)),
                     })
@@ -161,7 +161,7 @@ impl StoreClient for Etcd {
 
     async fn get(&mut self, key: &[u8]) -> Result<(), String> {
         let (key, range_end) = match self.reads {
-            ReadKind::Scan => (prefix_of(key), [prefix_of(key), &[u8::MAX]].concat()),
+            ReadKind::Scan => (scan_prefix(key), [scan_prefix(key), &[u8::MAX]].concat()),
             _ => (key, Vec::new()),
         };
         let request = RangeRequest {

@@ -1,6 +1,6 @@
 //! KataKV, through its own client.
 
-use crate::bench::workload::{StoreClient, TTL, Write, pair_of};
+use crate::bench::workload::{StoreClient, TTL, Write, transaction_keys};
 use katakv_client::client::Client;
 use katakv_core::{AckLevel, Op, Transaction};
 use katakv_wire::session::Session;
@@ -20,7 +20,7 @@ pub enum ReadKind {
 }
 
 /// The prefix that a [`ReadKind::Scan`] reads: all of `key` but its last two digits.
-pub(super) fn prefix_of(key: &[u8]) -> &[u8] {
+pub(super) fn scan_prefix(key: &[u8]) -> &[u8] {
     &key[..key.len().saturating_sub(2)]
 }
 
@@ -74,7 +74,7 @@ impl StoreClient for KataKv {
                 };
                 let transaction = Transaction {
                     conditions: Vec::new(),
-                    ops: pair_of(key).map(put).into(),
+                    ops: transaction_keys(key).map(put).into(),
                 };
                 client.transact(session, transaction, level).await
             }
@@ -89,7 +89,7 @@ impl StoreClient for KataKv {
             ReadKind::Session => self.client.get(session, key).await.map(drop),
             ReadKind::Linearizable => self.client.get_linearizable(session, key).await.map(drop),
             ReadKind::Stale => self.client.get_stale(key).await.map(drop),
-            ReadKind::Scan => self.scan(prefix_of(key)).await,
+            ReadKind::Scan => self.scan(scan_prefix(key)).await,
         };
         got.map_err(|error| error.to_string())
     }

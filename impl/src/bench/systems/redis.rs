@@ -1,6 +1,6 @@
 //! Redis, in its own protocol.
 
-use crate::bench::workload::{StoreClient, TTL, Write, pair_of};
+use crate::bench::workload::{StoreClient, TTL, Write, transaction_keys};
 use ::redis::aio::MultiplexedConnection;
 use std::time::Duration;
 
@@ -36,7 +36,7 @@ impl StoreClient for Redis {
         match kind {
             Write::Put => both.set(key, value),
             Write::Ttl => both.set_ex(key, value, TTL.as_secs()),
-            Write::Transaction => both.mset(&pair_of(key).map(|key| (key, value))),
+            Write::Transaction => both.mset(&transaction_keys(key).map(|key| (key, value))),
             Write::Delete => both.del(key),
         }
         .ignore();

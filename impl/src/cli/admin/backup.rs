@@ -4,7 +4,7 @@ use crate::cli::args::bootstrap::BootstrapArgs;
 use crate::cli::args::config_file::ConfigFileArg;
 use crate::cli::args::join::JoinArg;
 use crate::cli::args::security::CredentialsArgs;
-use crate::cli::args::target::nodes_of;
+use crate::cli::args::target::resolve_nodes;
 use crate::cli::args::timeout::TimeoutArg;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
@@ -121,7 +121,7 @@ pub(crate) async fn backup(args: BackupArgs) -> Result<Code, CliError> {
         timeout: args.timeout.get(),
         ..ClientOptions::default()
     };
-    let (id, nodes) = nodes_of(&args.node, &args.join, file.as_ref(), options.timeout, || {
+    let (id, nodes) = resolve_nodes(&args.node, &args.join, file.as_ref(), options.timeout, || {
         Ok(credentials.clone())
     })?;
     let cluster = Cluster::new(nodes, options).with_credentials(credentials);
@@ -131,7 +131,7 @@ pub(crate) async fn backup(args: BackupArgs) -> Result<Code, CliError> {
     let stopped = shutdown::requested(false)?;
     tokio::select! {
         created = backup::create(&cluster, &args.dir) => {
-            let (manifest, marks) = created.map_err(failed)?;
+            let (manifest, marks) = created.map_err(to_cli_error)?;
             let printed = print_manifest(Ok(manifest));
             check_complete(&marks, false).and(printed)
         }
@@ -155,8 +155,8 @@ pub(crate) fn recover(args: RecoverArgs) -> Result<Code, CliError> {
         }
     );
     let (saved, marks) = recovered.map_err(|error| match error {
-        RecoverError::Node(error) => super::check_data::failure(error, &advice),
-        RecoverError::Backup(error) => failed(error),
+        RecoverError::Node(error) => super::check_data::open_error_to_cli(error, &advice),
+        RecoverError::Backup(error) => to_cli_error(error),
         error => CliError::new(Code::Usage, error),
     })?;
     printed?;
@@ -198,7 +198,7 @@ fn check_complete(marks: &Marks, is_accepted: bool) -> Result<Code, CliError> {
 }
 
 pub(crate) fn restore(args: RestoreArgs) -> Result<Code, CliError> {
-    let load = || Manifest::load_partial(&args.dir).map_err(failed);
+    let load = || Manifest::load_partial(&args.dir).map_err(to_cli_error);
     let Some((data, id)) = args.data.zip(args.id) else {
         let (manifest, marks) = load()?;
         print_manifest(backup::verify_against(&args.dir, manifest))?;
@@ -236,7 +236,7 @@ pub(crate) fn restore(args: RestoreArgs) -> Result<Code, CliError> {
 }
 
 fn print_manifest(manifest: Result<Manifest, BackupError>) -> Result<Code, CliError> {
-    for of in &manifest.map_err(failed)?.partitions {
+    for of in &manifest.map_err(to_cli_error)?.partitions {
         print::result(format_args!(
             "{}  state of {}, {} items of {} bytes, checksum {:08x}",
             of.partition, of.last, of.items, of.bytes, of.items_crc
@@ -245,7 +245,7 @@ fn print_manifest(manifest: Result<Manifest, BackupError>) -> Result<Code, CliEr
     Ok(Code::Ok)
 }
 
-fn failed(error: BackupError) -> CliError {
+fn to_cli_error(error: BackupError) -> CliError {
     let code = match &error {
         BackupError::Unavailable {
             source: Error::PermissionDenied { .. },

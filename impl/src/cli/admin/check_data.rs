@@ -1,6 +1,6 @@
 //! `check-data`: checks the disk of a stopped node.
 
-use crate::cli::exit::{BEFORE_REBUILD, CliError, Code};
+use crate::cli::exit::{CliError, Code, REBUILD_WARNING};
 use crate::cli::print;
 use katakv_node::driver::{Driver, Inspection, OpenError, PartitionInspection, inspect, owner_of};
 use katakv_storage::wal::WalError;
@@ -24,8 +24,8 @@ pub(crate) struct Args {
 
 pub(crate) fn run(args: Args) -> Result<Code, CliError> {
     let advice =
-        format!("`katakv rebuild` keeps the old data, and copies it from the other nodes. {BEFORE_REBUILD}");
-    let failed = |error| failure(error, &advice);
+        format!("`katakv rebuild` keeps the old data, and copies it from the other nodes. {REBUILD_WARNING}");
+    let failed = |error| open_error_to_cli(error, &advice);
     let inspection = inspect(&args.data).map_err(failed)?;
     print::result(report(&inspection))?;
     // A program that calls `Driver::open` as a library creates a log and a store, but none of these metadata
@@ -54,7 +54,7 @@ pub(crate) fn run(args: Args) -> Result<Code, CliError> {
 
 /// Converts `error` for the command line. Damaged data gets the exit code `Damaged`, and `advice` is added to
 /// the message. Any other error is an ordinary failure: the check could not run.
-pub(super) fn failure(error: OpenError, advice: &str) -> CliError {
+pub(super) fn open_error_to_cli(error: OpenError, advice: &str) -> CliError {
     let has_foreign_file = matches!(error, OpenError::Wal(WalError::WrongIdentity { .. }));
     if error.needs_rebuild() || has_foreign_file {
         CliError::new(Code::Damaged, format_args!("{error}\n{advice}"))
@@ -82,12 +82,12 @@ fn report(inspection: &Inspection) -> String {
         );
     }
     for partition in &inspection.partitions {
-        let _ = write!(text, "\n{}", line(partition));
+        let _ = write!(text, "\n{}", describe_partition(partition));
     }
     text
 }
 
-fn line(of: &PartitionInspection) -> String {
+fn describe_partition(of: &PartitionInspection) -> String {
     let vote = of
         .hard
         .vote

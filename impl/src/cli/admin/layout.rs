@@ -1,6 +1,6 @@
 //! `node`, `move` and `balance`: change the nodes and the placement of a running cluster.
 
-use super::transfer_leadership::node;
+use super::transfer_leadership::parse_node_id;
 use crate::cli::args::target::Target;
 use crate::cli::args::typed;
 use crate::cli::exit::{CliError, Code};
@@ -57,7 +57,7 @@ pub(crate) enum NodeCommand {
     /// Give a node other addresses. It listens there from its next start on
     Address {
         /// The node, running or not
-        #[arg(id = "changed", value_name = "N", value_parser = node)]
+        #[arg(id = "changed", value_name = "N", value_parser = parse_node_id)]
         node: NodeId,
         /// Where the other nodes will reach it
         #[arg(value_name = "ADDR")]
@@ -71,7 +71,7 @@ pub(crate) enum NodeCommand {
     /// Mark a node as leaving, move all its partitions to the others, and remove it. Its id and its credentials never count again
     Remove {
         /// The node, running or not
-        #[arg(id = "leaving", value_name = "N", value_parser = node)]
+        #[arg(id = "leaving", value_name = "N", value_parser = parse_node_id)]
         node: NodeId,
         #[command(flatten)]
         options: Options,
@@ -79,7 +79,7 @@ pub(crate) enum NodeCommand {
     /// Add a node, wait until it runs, move all partitions of another node to it, and remove that one
     Replace {
         /// The node that leaves, running or not
-        #[arg(id = "leaving", value_name = "N", value_parser = node)]
+        #[arg(id = "leaving", value_name = "N", value_parser = parse_node_id)]
         node: NodeId,
         /// Where the other nodes will reach the new one
         #[arg(long, value_name = "ADDR")]
@@ -107,10 +107,10 @@ pub(crate) struct MoveArgs {
     #[arg(value_name = "PARTITION")]
     partition: Partition,
     /// The node that gives it up
-    #[arg(long, value_name = "N", value_parser = node, required_unless_present = "undo")]
+    #[arg(long, value_name = "N", value_parser = parse_node_id, required_unless_present = "undo")]
     from: Option<NodeId>,
     /// The node that gets it
-    #[arg(long, value_name = "N", value_parser = node, required_unless_present = "undo")]
+    #[arg(long, value_name = "N", value_parser = parse_node_id, required_unless_present = "undo")]
     to: Option<NodeId>,
     /// Undo the move in progress
     #[arg(long, conflicts_with_all = ["from", "to"])]

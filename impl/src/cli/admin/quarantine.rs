@@ -81,8 +81,8 @@ impl AppliedFile {
     fn open(operations: &Path, history: HistoryId, reapply: &mut Reapply) -> Result<AppliedFile, CliError> {
         let path = directory::with_suffix(operations, &format!(".applied-to-{history}"));
         let opened = File::options().create(true).append(true).open(&path);
-        let file = opened.map_err(failed_at(&path))?;
-        directory::sync_name(&path).map_err(failed_at(&path))?;
+        let file = opened.map_err(add_file_name(&path))?;
+        directory::sync_name(&path).map_err(add_file_name(&path))?;
         for Applied { partition, lost, at } in read_lines(&path)? {
             reapply.remember(partition, lost, at);
         }
@@ -95,7 +95,7 @@ impl AppliedFile {
         let written = self.file.write_all(line.as_bytes());
         written
             .and_then(|()| self.file.sync_data())
-            .map_err(failed_at(&self.path))
+            .map_err(add_file_name(&self.path))
     }
 }
 
@@ -115,13 +115,13 @@ pub(crate) async fn run(command: Command) -> Result<Code, CliError> {
         Command::List { target } => {
             let list = async |line: Line| {
                 let entry = line.entry.id;
-                let operation = summary(&line.entry.payload);
+                let operation = describe_operation(&line.entry.payload);
                 print::result(format_args!(
                     "{} {} {entry} {operation}",
                     line.node, line.partition
                 ))
             };
-            each(&target.client(None)?, list).await
+            for_each_quarantined(&target.client(None)?, list).await
         }
         Command::Export { target } => export(&target.client(None)?).await,
         Command::Apply {
@@ -142,7 +142,7 @@ async fn export(client: &Client) -> Result<Code, CliError> {
     // Export each operation once, although several replicas may have it.
     let mut exported = BTreeSet::new();
     let mut history = None;
-    let code = each(client, async |mut line: Line| {
+    let code = for_each_quarantined(client, async |mut line: Line| {
         if !exported.insert((line.partition, line.entry.id)) {
             return Ok(Code::Ok);
         }
@@ -167,7 +167,7 @@ async fn export(client: &Client) -> Result<Code, CliError> {
 }
 
 /// Calls `print` with every operation in quarantine, node by node. Each line names only the id of the cluster.
-async fn each(
+async fn for_each_quarantined(
     client: &Client,
     mut print: impl AsyncFnMut(Line) -> Result<Code, CliError>,
 ) -> Result<Code, CliError> {
@@ -259,7 +259,7 @@ async fn apply(
                 )
             }
         };
-        let operation = summary(&entry.payload);
+        let operation = describe_operation(&entry.payload);
         // Keep applying operations even if stdout is closed.
         printed = printed.and(print::result(format_args!(
             "{partition} {} {operation}: {result}",
@@ -286,7 +286,7 @@ async fn check_origin(
         .iter()
         .filter_map(|it| Some(((it.cluster.as_ref()?, it.partition), it.entry.id.epoch)));
     for ((origin, partition), lost_in) in BTreeMap::from_iter(origins) {
-        let origin: HistoryId = origin.parse().map_err(failed_at(file))?;
+        let origin: HistoryId = origin.parse().map_err(add_file_name(file))?;
         let (own, epoch) = ask_leader(client, partition).await?;
         if origin.merge(own).is_ok() {
             continue;
@@ -296,7 +296,7 @@ async fn check_origin(
             (true, false) => "If this cluster was restored from a backup of that one, add --restored",
             (false, _) => "Write the values that you still need with `katakv put`",
         };
-        return Err(failed_at(file)(format!(
+        return Err(add_file_name(file)(format!(
             "it is from the cluster {origin}, and this is {own}, so nothing tells which keys have changed since. \
              Nothing was applied. {advice}"
         )));
@@ -321,22 +321,23 @@ async fn ask_leader(client: &Client, partition: Partition) -> Result<(HistoryId,
 fn read_lines<T: DeserializeOwned>(file: &Path) -> Result<Vec<T>, CliError> {
     let lines = std::fs::File::open(file).map(|file| Lines::new(file, usize::MAX));
     let mut all = Vec::new();
-    for line in lines.map_err(failed_at(file))? {
-        let (number, line) = line.map_err(failed_at(file))?;
+    for line in lines.map_err(add_file_name(file))? {
+        let (number, line) = line.map_err(add_file_name(file))?;
         let parsed = text::content(&line).map(serde_json::from_str).transpose();
-        let wrong = |error| failed_at(file)(format!("line {number}: {error}").replace("at line 1 ", "at "));
+        let wrong =
+            |error| add_file_name(file)(format!("line {number}: {error}").replace("at line 1 ", "at "));
         all.extend::<Option<T>>(parsed.map_err(wrong)?);
     }
     Ok(all)
 }
 
 /// Returns a function for `map_err` that adds the name of `file` to an error.
-fn failed_at<E: Display>(file: &Path) -> impl Fn(E) -> CliError {
+fn add_file_name<E: Display>(file: &Path) -> impl Fn(E) -> CliError {
     move |error| CliError::failed(format!("{}: {error}", file.display()))
 }
 
 /// An operation as text, without its client: `put a=1`, `if a is e1:2: put a=1 and delete b`.
-pub(crate) fn summary(payload: &Payload) -> String {
+pub(crate) fn describe_operation(payload: &Payload) -> String {
     match payload.transaction() {
         Some(transaction) => transaction.to_string(),
         None => payload.to_string(),
@@ -360,7 +361,7 @@ mod tests {
             ops: vec![Op::Delete { key }],
         };
         let payload = Payload::Transaction(transaction.into());
-        assert!(summary(&payload).starts_with("if a is e2:7: delete \\x00"));
+        assert!(describe_operation(&payload).starts_with("if a is e2:7: delete \\x00"));
         let line = Line {
             node: NodeId(1),
             partition: Partition(3),

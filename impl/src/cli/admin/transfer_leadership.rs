@@ -21,14 +21,14 @@ pub(crate) struct Args {
     #[arg(value_name = "PARTITION")]
     partition: Partition,
     /// The id of the node that is to lead
-    #[arg(long, value_name = "N", value_parser = node)]
+    #[arg(long, value_name = "N", value_parser = parse_node_id)]
     to: NodeId,
     #[command(flatten)]
     target: Target,
 }
 
 /// Parses `2`, or `n2` as `status` prints it.
-pub(super) fn node(text: &str) -> Result<NodeId, &'static str> {
+pub(super) fn parse_node_id(text: &str) -> Result<NodeId, &'static str> {
     let number: Result<u8, _> = text.strip_prefix('n').unwrap_or(text).parse();
     number.map(NodeId).map_err(|_| "a node looks like 2 or n2")
 }

@@ -8,7 +8,7 @@ use std::path::Path;
 pub(crate) fn open(file: &Path) -> Result<Box<dyn Read>, CliError> {
     Ok(match file == Path::new("-") {
         true => Box::new(io::stdin()),
-        false => Box::new(File::open(file).map_err(unreadable(file))?),
+        false => Box::new(File::open(file).map_err(map_read_error(file))?),
     })
 }
 
@@ -20,6 +20,6 @@ pub(crate) fn name(file: &Path) -> String {
 }
 
 /// Returns a function for `map_err` that says that `file` cannot be read.
-pub(crate) fn unreadable(file: &Path) -> impl Fn(io::Error) -> CliError {
+pub(crate) fn map_read_error(file: &Path) -> impl Fn(io::Error) -> CliError {
     move |error| CliError::failed(format!("cannot read {}: {error}", name(file)))
 }

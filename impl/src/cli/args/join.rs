@@ -26,7 +26,7 @@ pub(crate) struct JoinArg {
 
 impl JoinArg {
     /// The `--join` options as text, to repeat them in a suggested command.
-    pub(crate) fn repeated(&self) -> String {
+    pub(crate) fn to_command_line(&self) -> String {
         let options = self.join.iter().map(|address| format!(" --join {address}"));
         options.collect::<Vec<_>>().concat()
     }
@@ -42,7 +42,7 @@ impl JoinArg {
 
     /// Fetches the cluster's id and nodes, asking the join addresses first and then the file's `nodes`. Uses
     /// its own thread and runtime, because commands call it with or without a runtime.
-    pub(crate) fn find(
+    pub(crate) fn fetch_cluster(
         &self,
         file: Option<&ConfigFile>,
         cluster: Option<ClusterId>,
@@ -103,7 +103,7 @@ mod tests {
             ["db:1", "db:2"].map(|text| text.parse().unwrap())
         );
         assert_eq!(given.cluster(Some(&file)), given.cluster);
-        assert_eq!(given.repeated(), " --join db:1");
+        assert_eq!(given.to_command_line(), " --join db:1");
         assert_eq!(JoinArg::default().cluster(Some(&file)), Some(ClusterId(0xa)));
     }
 }

@@ -42,9 +42,9 @@ impl NodeArgs {
         }
         let id = config.id;
         let no_node = "is not one of the nodes that the configuration names";
-        let found = self
-            .join
-            .find(file, Some(config.cluster), credentials.open(file)?, JOIN_TIMEOUT);
+        let found =
+            self.join
+                .fetch_cluster(file, Some(config.cluster), credentials.open(file)?, JOIN_TIMEOUT);
         (_, config.nodes) = found.map_err(|error| match config.nodes.addresses.is_empty() {
             true => error,
             false => CliError::failed(format_args!(
@@ -74,7 +74,7 @@ impl NodeArgs {
             .clone()
             .or(section.data)
             .ok_or_else(|| missing("data"))?;
-        if let Some(beside) = self.config.data_beside(&data)
+        if let Some(beside) = self.config.data_dir_beside_config(&data)
             && !data.join("wal").exists()
         {
             let beside = beside.display();

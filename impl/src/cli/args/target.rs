@@ -70,7 +70,7 @@ impl Target {
                 .with_cluster_id(self.join.cluster(file.as_ref()))),
             None => {
                 let (cluster, nodes) =
-                    nodes_of(&self.node, &self.join, file.as_ref(), options.timeout, || {
+                    resolve_nodes(&self.node, &self.join, file.as_ref(), options.timeout, || {
                         Ok(credentials.clone())
                     })?;
                 options.prefer.check(&nodes.placement).map_err(CliError::usage)?;
@@ -85,7 +85,7 @@ impl Target {
 
 /// Returns the cluster's id, if it is known, and its nodes. The nodes are the `addresses` from the command
 /// line, or else those that a running node names, or else those of the file.
-pub(crate) fn nodes_of(
+pub(crate) fn resolve_nodes(
     addresses: &[Address],
     join: &JoinArg,
     file: Option<&ConfigFile>,
@@ -97,10 +97,10 @@ pub(crate) fn nodes_of(
         ([], Some(nodes)) if join.join.is_empty() && !nodes.addresses.is_empty() => nodes,
         ([], _) => {
             return join
-                .find(file, cluster, credentials()?, timeout)
+                .fetch_cluster(file, cluster, credentials()?, timeout)
                 .map(|(cluster, nodes)| (Some(cluster), nodes));
         }
-        (_, nodes) => with_addresses(
+        (_, nodes) => nodes_at_addresses(
             nodes.map_or(Placement::THREE_NODES, |nodes| nodes.placement),
             addresses,
         )?,
@@ -109,7 +109,7 @@ pub(crate) fn nodes_of(
 }
 
 /// The nodes of `placement`, at `addresses`.
-pub(crate) fn with_addresses(placement: Placement, addresses: &[Address]) -> Result<Nodes, CliError> {
+pub(crate) fn nodes_at_addresses(placement: Placement, addresses: &[Address]) -> Result<Nodes, CliError> {
     let expected = placement.nodes().count();
     let found = addresses.len();
     if found != expected {

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 /// Lets every path of the command and its subcommands begin with `~`.
-pub(crate) fn with_home(command: Command) -> Command {
+pub(crate) fn with_tilde_expansion(command: Command) -> Command {
     let path = |arg: Arg| {
         // Skip `--config`, which has its own parser.
         match arg.get_value_parser().type_id() == TypeId::of::<PathBuf>() && arg.get_id() != "config" {
@@ -17,31 +17,31 @@ pub(crate) fn with_home(command: Command) -> Command {
             false => arg,
         }
     };
-    command.mut_args(path).mut_subcommands(with_home)
+    command.mut_args(path).mut_subcommands(with_tilde_expansion)
 }
 
-fn within<T: TryFrom<u64>>(number: u64, range: RangeInclusive<u64>) -> Result<T, String> {
+fn check_range<T: TryFrom<u64>>(number: u64, range: RangeInclusive<u64>) -> Result<T, String> {
     let fitting = T::try_from(number).ok().filter(|_| range.contains(&number));
     fitting.ok_or_else(|| format!("{number} is not in {}..={}", range.start(), range.end()))
 }
 
 pub(crate) fn ms(text: &str) -> Result<u32, String> {
-    within(
+    check_range(
         typed::time_in(Duration::from_millis(1), text)?,
         0..=u32::MAX.into(),
     )
 }
 
 pub(crate) fn seconds<const MIN: u64, const MAX: u64>(text: &str) -> Result<u16, String> {
-    within(typed::time_in(Duration::from_secs(1), text)?, MIN..=MAX)
+    check_range(typed::time_in(Duration::from_secs(1), text)?, MIN..=MAX)
 }
 
 pub(crate) fn days(text: &str) -> Result<u32, String> {
-    within(typed::time_in(Duration::from_secs(24 * 60 * 60), text)?, 1..=3650)
+    check_range(typed::time_in(Duration::from_secs(24 * 60 * 60), text)?, 1..=3650)
 }
 
 pub(crate) fn bytes<const MAX: u64>(text: &str) -> Result<u32, String> {
-    within(typed::size_in(1, text)?, 1..=MAX)
+    check_range(typed::size_in(1, text)?, 1..=MAX)
 }
 
 pub(crate) fn size(text: &str) -> Result<u64, String> {
@@ -49,7 +49,7 @@ pub(crate) fn size(text: &str) -> Result<u64, String> {
 }
 
 pub(crate) fn mib(text: &str) -> Result<u32, String> {
-    within(typed::size_in(1 << 20, text)?, 0..=u32::MAX.into())
+    check_range(typed::size_in(1 << 20, text)?, 0..=u32::MAX.into())
 }
 
 #[cfg(test)]

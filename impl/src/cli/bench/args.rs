@@ -5,7 +5,7 @@ use crate::bench::{Workload, Write};
 use crate::cli::args::level::Level;
 use crate::cli::args::target::Target;
 use crate::cli::args::typed;
-use crate::cli::process::dev::{PORT_MAX, recording};
+use crate::cli::process::dev::{PORT_MAX, recording_args};
 use clap::{ValueEnum, value_parser};
 use std::ffi::OsString;
 use std::num::NonZeroUsize;
@@ -13,7 +13,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 /// The options that apply only to a load, and so conflict with `--restart` and `--pairs`.
-const OF_LOADS: [&str; 10] = [
+const LOAD_ONLY_OPTIONS: [&str; 10] = [
     "against",
     "charts",
     "clients",
@@ -104,14 +104,14 @@ pub(crate) struct Args {
     /// killed after so many MiB were written, in values of 64 KiB
     #[arg(
         long, value_name = "MIB,...", value_delimiter = ',', requires = "local",
-        conflicts_with_all = OF_LOADS,
+        conflicts_with_all = LOAD_ONLY_OPTIONS,
         value_parser = value_parser!(u32).range(1..=65_536)
     )]
     pub(super) restart: Vec<u32>,
     /// Instead of a load, write so many pairs of 100 bytes. Then measure the memory of the nodes, a restart, and the
     /// rebuild of a node
     #[arg(
-        long, value_name = "N", requires = "local", conflicts_with = "restart", conflicts_with_all = OF_LOADS,
+        long, value_name = "N", requires = "local", conflicts_with = "restart", conflicts_with_all = LOAD_ONLY_OPTIONS,
         value_parser = value_parser!(u64).range(1..=1_000_000_000)
     )]
     pub(super) pairs: Option<u64>,
@@ -170,7 +170,7 @@ pub(super) enum OtherStore {
 impl Args {
     /// A suffix for the system's name. It names the operations that a report counts as puts or gets although
     /// they are not, each after a comma.
-    pub(super) fn unusual_operations(&self) -> String {
+    pub(super) fn system_name_suffix(&self) -> String {
         let write = self
             .write
             .to_possible_value()
@@ -210,8 +210,8 @@ impl Args {
     }
 
     /// The options of the nodes that are started.
-    pub(super) fn of_nodes(&self) -> Vec<OsString> {
-        let mut options = recording(self.record.as_deref());
+    pub(super) fn node_options(&self) -> Vec<OsString> {
+        let mut options = recording_args(self.record.as_deref());
         if let Some(workers) = self.workers {
             options.extend(["--workers".into(), workers.to_string().into()]);
         }

@@ -30,7 +30,7 @@ impl LocalCluster<'_> {
             split_transactions: false,
         };
         let layout = Layout::prepare(dir.path().to_owned(), options)?;
-        let mut children = Children::start(&layout, &args.of_nodes())?;
+        let mut children = Children::start(&layout, &args.node_options())?;
         children.unless_one_ends(wait_for_leaders(&layout)).await?;
         Ok(LocalCluster {
             children,
@@ -54,18 +54,20 @@ impl LocalCluster<'_> {
     pub(super) async fn kill_and_restart(&mut self) -> Result<Duration, CliError> {
         self.children.kill();
         let began = Instant::now();
-        self.children = Children::start(&self.layout, &self.args.of_nodes())?;
+        self.children = Children::start(&self.layout, &self.args.node_options())?;
         self.wait_for_replicas().await?;
         Ok(began.elapsed())
     }
 
     /// Waits until every node answers, and each of its replicas is a voter that knows its leader.
     pub(super) async fn wait_for_replicas(&mut self) -> Result<(), CliError> {
-        self.children.unless_one_ends(all_serve(&self.layout)).await
+        self.children
+            .unless_one_ends(wait_until_all_serve(&self.layout))
+            .await
     }
 }
 
-async fn all_serve(layout: &Layout) {
+async fn wait_until_all_serve(layout: &Layout) {
     let client = layout.client();
     let serves = |replica: &PartitionStatus| replica.leader.is_some() && replica.counts();
     loop {

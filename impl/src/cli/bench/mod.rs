@@ -12,7 +12,7 @@ use super::exit::{CliError, Code};
 use super::print;
 use super::process::shutdown;
 use crate::bench::systems::{KataKv, ReadKind};
-use crate::bench::{Report, StoreClient, Workload, Write, charts, fill, measure, ratios};
+use crate::bench::{Report, StoreClient, Workload, Write, charts, measure, preload_keys, ratios};
 use args::OtherStore;
 use katakv_client::client::Client;
 use katakv_wire::session::Session;
@@ -60,7 +60,7 @@ async fn run_until_end(args: &Args) -> Result<Code, CliError> {
         print::result(format!("\n{}", ratios::table(&rounds).trim_end()))?;
     }
     if args.charts {
-        print::result(charts::of(&reports))?;
+        print::result(charts::render(&reports))?;
     }
     let failures = reports.iter().filter_map(|report| {
         let failure = report.failure.as_ref()?;
@@ -137,7 +137,7 @@ async fn bench_other(args: &Args, store: OtherStore, dir: &Path) -> Result<Vec<R
             let connect_to_leader = async |_| {
                 for member in servers.addresses() {
                     let mut client = Etcd::connect(format!("http://{member}"), args.read).await?;
-                    if client.leads().await? {
+                    if client.is_leader().await? {
                         return Ok(client);
                     }
                 }
@@ -188,7 +188,7 @@ async fn run_loads<C: StoreClient>(
     own_connections: usize,
     connect: impl AsyncFn(usize) -> Result<C, String>,
 ) -> Result<Vec<Report>, CliError> {
-    let system = format!("{system}{}", args.unusual_operations());
+    let system = format!("{system}{}", args.system_name_suffix());
     let mut reports = Vec::new();
     for load in workloads.iter().copied() {
         let count = match args.shared {
@@ -198,7 +198,7 @@ async fn run_loads<C: StoreClient>(
         let connected = connect_all(count, &connect).await?;
         if load.reads_percent > 0 {
             print::note(format_args!("{system}: writing {} keys", load.keys));
-            let filled = fill(load, &connected).await;
+            let filled = preload_keys(load, &connected).await;
             filled.map_err(|error| CliError::failed(format!("cannot write the keys: {error}")))?;
         }
         let clients = connected.iter().cycle().take(load.clients).cloned().collect();

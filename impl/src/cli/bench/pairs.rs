@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
 
 /// How many pairs one transaction writes.
-const PAIRS_TOGETHER: usize = 64;
+const PAIRS_PER_TRANSACTION: usize = 64;
 
 /// How many transactions are in flight.
 const WRITERS: usize = 32;
@@ -24,7 +24,7 @@ const KEY_BYTES: usize = 12;
 const VALUE_BYTES: usize = 100;
 
 /// A store whose size has not changed for this long has finished its compactions.
-const QUIET_FOR: Duration = Duration::from_secs(2);
+const COMPACTION_QUIET_PERIOD: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Serialize)]
 struct Pairs {
@@ -90,7 +90,7 @@ async fn write(client: &Client, pairs: u64, level: AckLevel) -> Result<(), Error
             for op in (first..pairs).step_by(WRITERS).map(put) {
                 let transaction = &mut transactions[usize::from(Partition::of_key(op.key()).0)];
                 transaction.ops.push(op);
-                if transaction.ops.len() == PAIRS_TOGETHER {
+                if transaction.ops.len() == PAIRS_PER_TRANSACTION {
                     client
                         .transact(&mut session, mem::take(transaction), level)
                         .await?;
@@ -125,7 +125,7 @@ async fn wait_for_compactions(cluster: &LocalCluster<'_>) {
         if mem::replace(&mut before, bytes) == bytes {
             return;
         }
-        tokio::time::sleep(QUIET_FOR).await;
+        tokio::time::sleep(COMPACTION_QUIET_PERIOD).await;
     }
 }
 

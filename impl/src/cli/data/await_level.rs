@@ -41,5 +41,5 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
             ),
             error => error.into(),
         })?;
-    print::result(super::write::summary(&reached, partition))
+    print::result(super::write::describe_write(&reached, partition))
 }

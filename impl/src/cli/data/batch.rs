@@ -1,6 +1,6 @@
 //! `batch`: several changes of one partition as one transaction.
 
-use super::write::{Expected, WriteArgs, expected, put_op};
+use super::write::{Expected, WriteArgs, parse_expected_version, put_op};
 use crate::cli::args::input;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
@@ -45,7 +45,8 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
-    let text = text::read(input::open(&args.file)?, TEXT_BYTES_MAX).map_err(input::unreadable(&args.file))?;
+    let text =
+        text::read(input::open(&args.file)?, TEXT_BYTES_MAX).map_err(input::map_read_error(&args.file))?;
     let Transaction { conditions, ops } = parse(&text)?;
     args.write.send(conditions, ops).await
 }
@@ -74,27 +75,27 @@ const QUOTES: [char; 2] = ['"', '\''];
 /// Adds the condition or change in `line` to `transaction`. Returns a warning if the line may not mean what
 /// its author expects.
 fn parse_line(line: &str, transaction: &mut Transaction) -> Result<Option<&'static str>, String> {
-    let (command, mut rest) = word(line);
+    let (command, mut rest) = split_first_word(line);
     let command = command.to_ascii_lowercase();
     let mut ttl = None;
     if command == "put-with-ttl" {
         let time;
-        (time, rest) = word(rest);
+        (time, rest) = split_first_word(rest);
         ttl = Some(time.parse()?);
     }
     let is_quoted = rest.trim_start_matches(BLANKS).starts_with(QUOTES);
-    let (key, rest) = key(rest)?;
+    let (key, rest) = split_key(rest)?;
     // An argument other than a value may be followed by a comment.
     let argument = text::entries(rest).next().map(|(_, argument)| argument);
     let mut doubt = None;
     let mut value = || {
         let value;
-        (value, doubt) = self::value(rest, is_quoted)?;
+        (value, doubt) = self::parse_value(rest, is_quoted)?;
         Ok::<_, String>(value)
     };
     match (command.as_str(), argument) {
         ("if", Some(version)) => {
-            let Expected(version) = expected(version)?;
+            let Expected(version) = parse_expected_version(version)?;
             transaction.conditions.push(Condition { key, version });
         }
         ("put" | "put-with-ttl", _) => transaction.ops.push(put_op(key, value()?, ttl)),
@@ -114,16 +115,16 @@ fn parse_line(line: &str, transaction: &mut Transaction) -> Result<Option<&'stat
 }
 
 /// The first word, and all that follows it.
-fn word(text: &str) -> (&str, &str) {
+fn split_first_word(text: &str) -> (&str, &str) {
     let text = text.trim_start_matches(BLANKS);
     text.split_at(text.find(BLANKS).unwrap_or(text.len()))
 }
 
 /// The key with which a text begins, and all that follows it.
-fn key(text: &str) -> Result<(Bytes, &str), String> {
-    let (key, rest) = word(text);
+fn split_key(text: &str) -> Result<(Bytes, &str), String> {
+    let (key, rest) = split_first_word(text);
     if key.starts_with(QUOTES) {
-        let (key, rest) = quoted(text.trim_start_matches(BLANKS))?;
+        let (key, rest) = split_quoted(text.trim_start_matches(BLANKS))?;
         return match rest.is_empty() || rest.starts_with(BLANKS) {
             true => Ok((key, rest)),
             false => Err("a space is missing after the quotes of its key".to_owned()),
@@ -143,7 +144,7 @@ fn key(text: &str) -> Result<(Bytes, &str), String> {
 }
 
 /// Splits a text that begins with a quote into the quoted bytes and the rest.
-fn quoted(text: &str) -> Result<(Bytes, &str), String> {
+fn split_quoted(text: &str) -> Result<(Bytes, &str), String> {
     let (quote, text) = text.split_at(1);
     let mut is_escaped = false;
     let end = text.find(|letter: char| {
@@ -159,14 +160,14 @@ fn quoted(text: &str) -> Result<(Bytes, &str), String> {
 
 /// Parses the value in the `rest` of a line after its key, and may return a warning about it. After one
 /// space, everything belongs to the value. Tabs may be used to align it.
-fn value(rest: &str, has_quoted_key: bool) -> Result<(Bytes, Option<&'static str>), String> {
+fn parse_value(rest: &str, has_quoted_key: bool) -> Result<(Bytes, Option<&'static str>), String> {
     let value = match rest.strip_prefix(' ') {
         _ if rest.is_empty() => return Err("it has no value".to_owned()),
         Some(value) if !has_quoted_key => value,
         _ => rest.trim_start_matches(BLANKS),
     };
     if has_quoted_key && value.starts_with(QUOTES) {
-        return match quoted(value)? {
+        return match split_quoted(value)? {
             (value, after) if text::content(after).is_none() => Ok((value, None)),
             _ => Err("something follows the quotes of its value".to_owned()),
         };

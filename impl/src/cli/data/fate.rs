@@ -1,6 +1,6 @@
 //! `fate`: what became of a write.
 
-use crate::cli::admin::quarantine::summary;
+use crate::cli::admin::quarantine::describe_operation;
 use crate::cli::args::entry::EntryArgs;
 use crate::cli::args::target::Target;
 use crate::cli::exit::{CliError, Code};
@@ -36,7 +36,10 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
     let FateReport { fate, node, lost } = args.target.client(None)?.fate(partition, at).await?;
     print::note(format_args!("{at} of {partition}, says {node}"));
     if let Some(lost) = &lost {
-        print::note(format_args!("in quarantine at {node}: {}", summary(lost)));
+        print::note(format_args!(
+            "in quarantine at {node}: {}",
+            describe_operation(lost)
+        ));
     }
     print::result(fate)?;
     Ok(match fate {

@@ -1,6 +1,6 @@
 //! `get`: a session read, a linearizable read or a stale read of one key.
 
-use super::{ReadArgs, needs_leader, set_bytes};
+use super::{ReadArgs, leader_read_error, set_bytes};
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
 use katakv_client::client::GetResponse;
@@ -63,7 +63,7 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
             let newest = client
                 .get_linearizable(session, key)
                 .await
-                .map_err(needs_leader)?;
+                .map_err(leader_read_error)?;
             if args.read.prefer.is_none() {
                 return Ok(newest);
             }

@@ -46,7 +46,7 @@ impl ReadArgs {
 }
 
 /// The error of a read that needs the leader.
-fn needs_leader(error: Error) -> CliError {
+fn leader_read_error(error: Error) -> CliError {
     let mut error = CliError::from(error);
     if error.code == Code::Unavailable {
         error.message += "\nThis read needs a leader and a majority. With --stale, any replica answers, perhaps with old data.";

@@ -1,6 +1,6 @@
 //! `scan`: all keys with a prefix.
 
-use super::{ReadArgs, needs_leader, set_bytes};
+use super::{ReadArgs, leader_read_error, set_bytes};
 use crate::cli::exit::{CliError, Code};
 use crate::cli::print;
 use katakv_client::client::{Cursor, any_key_in};
@@ -56,7 +56,7 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
                 // A linearizable read gives the session the leader's position. From then on any replica may
                 // answer.
                 let newest = client.get_linearizable(session, any_key_in(partition)).await;
-                newest.map_err(|error| with_cursor(needs_leader(error), cursor.as_ref()))?;
+                newest.map_err(|error| with_cursor(leader_read_error(error), cursor.as_ref()))?;
             }
             let keys_max = left.min(SCAN_KEYS_MAX.into()) as u32;
             let prefix = args.prefix.as_str();

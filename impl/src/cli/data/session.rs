@@ -43,7 +43,7 @@ pub(crate) async fn run(Command::Merge(args): Command) -> Result<Code, CliError>
     };
     let mut merged = Session::default();
     for text in &args.sessions {
-        merge(&mut merged, &read(text)?, || args.target.client(None)).await?;
+        merge(&mut merged, &read_session(text)?, || args.target.client(None)).await?;
     }
     if let Some(path) = &args.into {
         // Lock a new file only after the merge has succeeded, because locking creates a link's missing
@@ -59,7 +59,7 @@ pub(crate) async fn run(Command::Merge(args): Command) -> Result<Code, CliError>
 
 /// Parses `text` as a token, or reads the token in the file of that name. The file must exist, since a
 /// missing one would stand for a client that has seen nothing.
-fn read(text: &str) -> Result<Session, CliError> {
+fn read_session(text: &str) -> Result<Session, CliError> {
     match (text.trim().parse(), Path::new(text)) {
         (Ok(session), _) => Ok(session),
         (Err(_), path) if path.exists() => Ok(session::load(path)?),

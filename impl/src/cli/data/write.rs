@@ -90,7 +90,7 @@ pub(crate) struct CasArgs {
     #[command(flatten)]
     put: Put,
     /// The version that the key must have, or `absent`
-    #[arg(long, value_name = "VERSION", value_parser = expected)]
+    #[arg(long, value_name = "VERSION", value_parser = parse_expected_version)]
     expect: Expected,
     #[command(flatten)]
     write: WriteArgs,
@@ -127,7 +127,7 @@ pub(crate) struct WriteArgs {
 pub(crate) struct Expected(pub(crate) Option<EntryId>);
 
 /// Parses `absent`, or a version as `get` prints it.
-pub(crate) fn expected(text: &str) -> Result<Expected, String> {
+pub(crate) fn parse_expected_version(text: &str) -> Result<Expected, String> {
     match text {
         "absent" => Ok(Expected(None)),
         version => match version.parse() {
@@ -188,10 +188,10 @@ impl WriteArgs {
         let transaction = Transaction { conditions, ops };
         let send = async |session: &mut Session| {
             let written = client.transact(session, transaction.clone(), self.level.into());
-            written.await.map_err(|error| with_key(error, &transaction))
+            written.await.map_err(|error| error_with_key(error, &transaction))
         };
         let print = |written: WriteResponse, session: &Session| {
-            let details = format!("{}\ntoken {session}", summary(&written, partition));
+            let details = format!("{}\ntoken {session}", describe_write(&written, partition));
             match written.value {
                 Some(value) => {
                     print::note(details);
@@ -205,7 +205,7 @@ impl WriteArgs {
 }
 
 /// Converts the error of a transaction, and puts the affected key in front of its message.
-fn with_key(error: Error, transaction: &Transaction) -> CliError {
+fn error_with_key(error: Error, transaction: &Transaction) -> CliError {
     let key = match &error {
         Error::Conflict { condition, .. } => {
             let condition = transaction.conditions.get(*condition as usize);
@@ -224,7 +224,7 @@ fn with_key(error: Error, transaction: &Transaction) -> CliError {
 }
 
 /// Describes a write, as in `e1:3 of p2 on 2 copies, acknowledged by n0`.
-pub(super) fn summary(written: &WriteResponse, partition: Partition) -> String {
+pub(super) fn describe_write(written: &WriteResponse, partition: Partition) -> String {
     let WriteResponse { at, copies, node, .. } = written;
     let plural = if *copies == 1 { "copy" } else { "copies" };
     format!("{at} of {partition} on {copies} {plural}, acknowledged by {node}")

@@ -38,7 +38,7 @@ pub(crate) struct Args {
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = value_parser!(u8).range(3..=IDS_MAX as i64))]
     nodes: u8,
     /// One more client, with an access token of its own; may be repeated
-    #[arg(long, value_name = "NAME=ROLE", value_parser = client)]
+    #[arg(long, value_name = "NAME=ROLE", value_parser = parse_client_role)]
     client: Vec<(String, Role)>,
     /// Make a new certificate for this directory; may be repeated. Without a name: for all of them
     #[arg(long, value_name = "NAME", num_args = 0..=1, default_missing_value = "*")]
@@ -49,7 +49,7 @@ pub(crate) struct Args {
     /// Where browsers and clients of Redis find the routers and nodes: a name or an IP address; may be
     /// repeated. Clients of KataKV need none. `localhost` is always there. Certificates that exist already
     /// get it when they are renewed
-    #[arg(long, value_name = "HOST", value_parser = host)]
+    #[arg(long, value_name = "HOST", value_parser = parse_host)]
     host: Vec<String>,
 }
 
@@ -72,7 +72,7 @@ pub(crate) fn run(args: Args) -> Result<Code, CliError> {
 
 /// Parses a host name or an IP address. Rejects names that end in `.katakv`, which identify a certificate's
 /// holder.
-fn host(text: &str) -> Result<String, String> {
+fn parse_host(text: &str) -> Result<String, String> {
     match ServerName::try_from(text) {
         Ok(_) if !text.to_ascii_lowercase().ends_with(".katakv") => Ok(text.to_owned()),
         _ => Err("a host looks like db.example.com or 10.0.0.7".to_owned()),
@@ -80,7 +80,7 @@ fn host(text: &str) -> Result<String, String> {
 }
 
 /// Parses `billing=write`.
-fn client(text: &str) -> Result<(String, Role), String> {
+fn parse_client_role(text: &str) -> Result<(String, Role), String> {
     let is_part = |letter: char| letter.is_ascii_alphanumeric() || "-_".contains(letter);
     let parts = text
         .split_once('=')
@@ -106,16 +106,19 @@ mod tests {
     #[test]
     fn a_host_is_a_name_of_the_network() {
         for right in ["db.example.com", "10.0.0.7"] {
-            assert_eq!(host(right), Ok(right.to_owned()));
+            assert_eq!(parse_host(right), Ok(right.to_owned()));
         }
         for wrong in ["two words", "node0.katakv", "Router.KATAKV"] {
-            assert!(host(wrong).is_err(), "{wrong}");
+            assert!(parse_host(wrong).is_err(), "{wrong}");
         }
     }
 
     #[test]
     fn a_client_has_a_name_that_no_process_has_and_a_role() {
-        assert_eq!(client("my_app-2=write"), Ok(("my_app-2".to_owned(), Role::Write)));
+        assert_eq!(
+            parse_client_role("my_app-2=write"),
+            Ok(("my_app-2".to_owned(), Role::Write))
+        );
         for wrong in [
             "app",
             "=write",
@@ -126,7 +129,7 @@ mod tests {
             "tokens=read",
             "write=read",
         ] {
-            assert!(client(wrong).is_err(), "{wrong}");
+            assert!(parse_client_role(wrong).is_err(), "{wrong}");
         }
     }
 }

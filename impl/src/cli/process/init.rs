@@ -50,7 +50,7 @@ pub(crate) struct RebuildArgs {
 }
 
 /// Returns the node's configuration. Also returns the cluster's layout if it was fetched from a running node.
-fn config_of(
+fn config_and_layout(
     node: &NodeArgs,
     credentials: &CredentialsArgs,
 ) -> Result<(ServerConfig, Option<Layout>), CliError> {
@@ -62,7 +62,7 @@ fn config_of(
 }
 
 pub(crate) fn init(args: InitArgs) -> Result<Code, CliError> {
-    let (config, layout) = config_of(&args.node, &args.credentials)?;
+    let (config, layout) = config_and_layout(&args.node, &args.credentials)?;
     let options = InitOptions {
         waits_for_all: args.bootstrap.waits_for_all(),
         skips_epochs: true,
@@ -74,7 +74,7 @@ pub(crate) fn init(args: InitArgs) -> Result<Code, CliError> {
 }
 
 pub(crate) fn rebuild(args: RebuildArgs) -> Result<Code, CliError> {
-    let (config, layout) = config_of(&args.node, &args.credentials)?;
+    let (config, layout) = config_and_layout(&args.node, &args.credentials)?;
     // 0 means that a replica was never rebuilt.
     let rebuild_id = rand::random::<u64>().max(1);
     let data = directory::resolved(&config.data);

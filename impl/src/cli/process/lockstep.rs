@@ -43,7 +43,7 @@ pub(crate) fn run(_: &Args) -> Result<Code, CliError> {
         {
             return Ok(Code::Ok);
         }
-        let answer = panic::catch_unwind(AssertUnwindSafe(|| answer(&mut node, &line)));
+        let answer = panic::catch_unwind(AssertUnwindSafe(|| execute_line(&mut node, &line)));
         match answer.unwrap_or_else(|_| Err("an assertion of the node fails: is this step possible?".into()))
         {
             Ok(answer) => say(json!({"ok": answer}))?,
@@ -55,7 +55,7 @@ pub(crate) fn run(_: &Args) -> Result<Code, CliError> {
     }
 }
 
-fn answer(node: &mut Option<Lockstep>, line: &[u8]) -> Result<Value, Box<dyn Error>> {
+fn execute_line(node: &mut Option<Lockstep>, line: &[u8]) -> Result<Value, Box<dyn Error>> {
     let command =
         serde_json::from_slice(line).map_err(|error| format!("this line is no command: {error}"))?;
     check(&command)?;

@@ -3,7 +3,7 @@
 use crate::cli::args::config_file::ConfigFileArg;
 use crate::cli::args::join::{JOIN_TIMEOUT, JoinArg};
 use crate::cli::args::security::ServerSecurityArgs;
-use crate::cli::args::target::nodes_of;
+use crate::cli::args::target::resolve_nodes;
 use crate::cli::args::typed;
 use crate::cli::exit::{CliError, Code};
 use crate::cli::process::shutdown;
@@ -86,7 +86,7 @@ impl Args {
             options.timeout = Duration::from_millis(ms.into());
         }
         options.prefer = self.prefer.unwrap_or(section.prefer);
-        let (cluster, nodes) = nodes_of(
+        let (cluster, nodes) = resolve_nodes(
             &self.node,
             &self.join,
             file,

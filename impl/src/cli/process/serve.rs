@@ -2,11 +2,11 @@
 
 use crate::cli::args::node::NodeArgs;
 use crate::cli::args::security::ServerSecurityArgs;
-use crate::cli::args::target::with_addresses;
+use crate::cli::args::target::nodes_at_addresses;
 use crate::cli::args::typed;
 use crate::cli::block_on;
 use crate::cli::config::raise_small_reserve;
-use crate::cli::exit::{BEFORE_REBUILD, CliError, Code};
+use crate::cli::exit::{CliError, Code, REBUILD_WARNING};
 use crate::cli::process::shutdown;
 use katakv_core::PARTITIONS;
 use katakv_listener::listener::Listener;
@@ -98,15 +98,15 @@ pub(crate) fn run(args: Args) -> Result<Code, CliError> {
     let mut config = args.node_args.server_config_of(file.as_ref())?;
     let redis = file.as_ref().map(|file| file.redis).unwrap_or_default();
     if !args.node.is_empty() {
-        config.nodes = with_addresses(config.nodes.placement, &args.node)?;
+        config.nodes = nodes_at_addresses(config.nodes.placement, &args.node)?;
     }
     let rebuild = format!(
         "katakv rebuild --id {} --data {} --cluster {}{}{}",
         config.id.0,
         config.data.display(),
         config.cluster,
-        args.node_args.config.repeated(),
-        args.node_args.join.repeated(),
+        args.node_args.config.to_command_line(),
+        args.node_args.join.to_command_line(),
     );
     if let Ok(layout) = config.read_layout()
         && layout.is_removed(config.id)
@@ -121,7 +121,7 @@ pub(crate) fn run(args: Args) -> Result<Code, CliError> {
     // Check the directory before using any address. An added node has the addresses only in its file
     // `layout`, so the loss of that file must be reported first.
     let checked = match Driver::check_directory(&config.data) {
-        Err(lost @ OpenError::MissingPart { .. }) => return result(Err(lost.into()), &rebuild),
+        Err(lost @ OpenError::MissingPart { .. }) => return to_exit_code(Err(lost.into()), &rebuild),
         checked => checked.map_err(ServeError::from),
     };
     if config.nodes.addresses.is_empty() {
@@ -168,7 +168,7 @@ pub(crate) fn run(args: Args) -> Result<Code, CliError> {
             Ok(()) => server::serve_with(config, redis, stop).await,
             Err(error) => Err(error),
         };
-        result(served, &rebuild)
+        to_exit_code(served, &rebuild)
     })
 }
 
@@ -180,14 +180,14 @@ async fn accept_moved(config: &ServerConfig) -> Result<(), ServeError> {
 
 /// Converts the result of serving into an exit code and advice for the operator. `rebuild` is the command
 /// that rebuilds this node.
-fn result(served: Result<(), ServeError>, rebuild: &str) -> Result<Code, CliError> {
+fn to_exit_code(served: Result<(), ServeError>, rebuild: &str) -> Result<Code, CliError> {
     match served {
         Ok(()) => Ok(Code::Ok),
         // Leave the rebuild to the operator, because the damaged data may be worth examining.
         Err(error) if error.needs_rebuild() => Err(CliError::new(
             Code::Damaged,
             format_args!(
-                "{error}\nThis node cannot serve. {BEFORE_REBUILD}.\n\
+                "{error}\nThis node cannot serve. {REBUILD_WARNING}.\n\
                  Otherwise rebuild this node, and start it again:\n  {rebuild}"
             ),
         )),
@@ -262,7 +262,7 @@ mod tests {
             (ServeError::Store(Arc::new(damaged())), true),
             (ServeError::Store(Arc::new(StoreError::Panicked)), false),
         ] {
-            let failed = result(Err(error), "the command").unwrap_err();
+            let failed = to_exit_code(Err(error), "the command").unwrap_err();
             assert_eq!(failed.message.contains("the command"), is_advised, "{failed:?}");
             assert_eq!(failed.code == Code::Damaged, is_advised, "{failed:?}");
         }

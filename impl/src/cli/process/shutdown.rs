@@ -18,19 +18,19 @@ use tokio::sync::oneshot;
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The signals that stop a process cleanly.
-const STOPPING: [Signal; 3] = [Signal::INT, Signal::TERM, Signal::QUIT];
+const STOP_SIGNALS: [Signal; 3] = [Signal::INT, Signal::TERM, Signal::QUIT];
 /// The signals that a server ignores, because they would end it by accident. Log rotation sends the first
 /// three, and the system sends the last when a log file is too large.
-const IGNORED: [Signal; 4] = [Signal::HUP, Signal::USR1, Signal::USR2, Signal::XFSZ];
+const IGNORED_SIGNALS: [Signal; 4] = [Signal::HUP, Signal::USR1, Signal::USR2, Signal::XFSZ];
 
 /// Resolves when a node or a router should stop. With `exit_with_parent`, also when stdin ends.
 pub(crate) fn requested(exit_with_parent: bool) -> Result<impl Future<Output = ()>, CliError> {
-    watch(&STOPPING, &IGNORED, exit_with_parent)
+    watch(&STOP_SIGNALS, &IGNORED_SIGNALS, exit_with_parent)
 }
 
 /// Resolves when a command should stop. It leaves SIGHUP alone, so that `nohup` works.
 pub(crate) fn requested_by_user() -> Result<impl Future<Output = ()> + use<>, CliError> {
-    watch(&STOPPING, &[], false)
+    watch(&STOP_SIGNALS, &[], false)
 }
 
 /// Resolves when a process that belongs to a terminal should stop.
@@ -65,7 +65,7 @@ fn watch(
         };
         let ignore = async {
             loop {
-                let signal = next(&mut ignored).await.as_raw();
+                let signal = next_signal(&mut ignored).await.as_raw();
                 tracing::info!(
                     signal,
                     "ignoring a signal: there is nothing to reload, and no log file to open again"
@@ -74,7 +74,7 @@ fn watch(
         };
         runtime.block_on(async {
             tokio::select! {
-                _ = next(&mut stopping) => {}
+                _ = next_signal(&mut stopping) => {}
                 () = parent_gone => {}
                 () = ignore => {}
             }
@@ -100,7 +100,7 @@ fn listen(signals: &[Signal]) -> io::Result<Vec<(Signal, unix::Signal)>> {
     signals.iter().map(one).collect()
 }
 
-async fn next(signals: &mut [(Signal, unix::Signal)]) -> Signal {
+async fn next_signal(signals: &mut [(Signal, unix::Signal)]) -> Signal {
     poll_fn(|context| {
         let mut polled = signals.iter_mut();
         let arrived =

@@ -23,7 +23,7 @@ use std::path::{Path, PathBuf};
 const READS_MAX: usize = 256;
 
 /// Up to this many keys of a partition, reading each again is cheaper than fetching its [`Deadlines`].
-const FEW_KEYS: usize = 16;
+const REREAD_KEYS_MAX: usize = 16;
 
 /// Write keys, values and deadlines as JSON Lines
 ///
@@ -66,7 +66,7 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
         // Write to the descriptor directly. `Stdout` would write whole lines, but `Output` must withhold the
         // end of its last line.
         write(&mut io::stdout().as_fd().try_clone_to_owned().map_err(failed)?.into()).await?
-    } else if let Some(target) = file_behind(file).map_err(failed)? {
+    } else if let Some(target) = file_to_replace(file).map_err(failed)? {
         let stopped = shutdown::requested_by_user()?;
         let mut replacement = Replacement::begin(&target, None).map_err(failed)?;
         let progress = tokio::select! {
@@ -83,7 +83,7 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
 }
 
 /// The file to replace, behind any symbolic links. `None` for a pipe, a device or a descriptor such as `/dev/stdout`.
-fn file_behind(path: &Path) -> io::Result<Option<PathBuf>> {
+fn file_to_replace(path: &Path) -> io::Result<Option<PathBuf>> {
     match fs::metadata(path) {
         Ok(found) if !found.is_file() => return Ok(None),
         Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
@@ -96,7 +96,7 @@ fn file_behind(path: &Path) -> io::Result<Option<PathBuf>> {
     let folder = fs::canonicalize(replacement::folder_of(path))?;
     match folder.starts_with("/proc") {
         true => Ok(None),
-        false => file_behind(&folder.join(next)),
+        false => file_to_replace(&folder.join(next)),
     }
 }
 
@@ -128,7 +128,7 @@ async fn export(
             (partition, keys, deadlines) = (page.partition, 0, None);
         }
         keys += page.items.len();
-        if may_fetch && deadlines.is_none() && keys > FEW_KEYS {
+        if may_fetch && deadlines.is_none() && keys > REREAD_KEYS_MAX {
             // Ignore errors, such as a role that may not fetch deadlines. The export then reads each key
             // instead.
             deadlines = Deadlines::fetch(client, partition, prefix).await.ok();
@@ -165,7 +165,7 @@ async fn records(
     for (key, found) in items {
         match deadlines.and_then(|deadlines| deadlines.record(key, found)) {
             Some(record) => records.push(record),
-            None => reads.push(read(client, session.clone(), key)),
+            None => reads.push(read_record(client, session.clone(), key)),
         }
     }
     records.extend(try_join_all(reads).await?.into_iter().flatten());
@@ -174,7 +174,7 @@ async fn records(
 }
 
 /// Reads the value and the deadline of `key` at one moment. The page of a scan has no deadlines.
-async fn read(client: &Client, mut session: Session, key: &Bytes) -> Result<Option<Record>, Error> {
+async fn read_record(client: &Client, mut session: Session, key: &Bytes) -> Result<Option<Record>, Error> {
     let found = client.get(&mut session, key.clone()).await?;
     let key = key.clone();
     let expires_ms = found.expires_ms;

@@ -51,7 +51,7 @@ pub(crate) struct Args {
 pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
     let mut writer = Writer::new(args.target.client(None)?);
     let imported = match (args.file, args.from_redis) {
-        (Some(file), _) => from_file(file, &mut writer).await.map(|()| 0),
+        (Some(file), _) => import_file(file, &mut writer).await.map(|()| 0),
         (None, address) => redis::copy(&address.unwrap_or_default(), &mut writer).await,
     };
     print::note(writer.summary());
@@ -64,10 +64,10 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
     }
 }
 
-async fn from_file(file: PathBuf, writer: &mut Writer) -> Result<(), CliError> {
+async fn import_file(file: PathBuf, writer: &mut Writer) -> Result<(), CliError> {
     // Read on another thread. A pipe may block for long, and the connections need this thread meanwhile.
     let (sender, mut parts) = channel(2);
-    let reader = thread::Builder::new().spawn(move || read(&file, &sender));
+    let reader = thread::Builder::new().spawn(move || read_records(&file, &sender));
     let reader = reader.map_err(CliError::failed)?;
     while let Some(records) = parts.recv().await {
         for record in records {
@@ -79,7 +79,7 @@ async fn from_file(file: PathBuf, writer: &mut Writer) -> Result<(), CliError> {
 }
 
 /// Sends the records up to the first bad line, in parts of about a megabyte.
-fn read(file: &Path, parts: &Sender<Vec<Record>>) -> Result<(), CliError> {
+fn read_records(file: &Path, parts: &Sender<Vec<Record>>) -> Result<(), CliError> {
     let lines = Lines::new(input::open(file)?, LINE_BYTES_MAX);
     let mut part = Vec::new();
     let mut bytes = 0;
@@ -117,7 +117,7 @@ fn read(file: &Path, parts: &Sender<Vec<Record>>) -> Result<(), CliError> {
 
 fn parse(line: &str) -> Result<Record, String> {
     let record = Record::from_line(line)?;
-    record.beyond_limits(unix_ms()).map_or(Ok(record), Err)
+    record.exceeded_limit(unix_ms()).map_or(Ok(record), Err)
 }
 
 #[cfg(test)]
@@ -130,7 +130,7 @@ mod tests {
         let line = format!("{{\"key\":\"k\",\"value\":\"{}\"}}\n\n", "v".repeat(400 << 10));
         std::fs::write(&file, line.repeat(5)).unwrap();
         let (sender, mut parts) = channel(99);
-        read(file.path(), &sender).unwrap();
+        read_records(file.path(), &sender).unwrap();
         let lengths = std::iter::from_fn(|| Some(parts.try_recv().ok()?.len()));
         assert_eq!(Vec::from_iter(lengths), [3, 2]);
     }

@@ -3,7 +3,7 @@
 //!
 //! Until the export ends, its last record lacks the closing brace. So if the process is killed, the last line is no JSON.
 
-use super::record::{INCOMPLETE, Record};
+use super::record::{INCOMPLETE_MARKER, Record};
 use std::io::{self, BufWriter, Write};
 
 /// The size of the buffer. On Linux, a write of up to this many bytes to a pipe is atomic, so a kill cannot
@@ -37,7 +37,7 @@ impl<W: Write> Output<W> {
         let last_line = if is_whole {
             String::new()
         } else {
-            format!("{INCOMPLETE}\n")
+            format!("{INCOMPLETE_MARKER}\n")
         };
         self.to
             .write_all(format!("{}{last_line}", self.withheld).as_bytes())?;

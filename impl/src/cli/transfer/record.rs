@@ -22,7 +22,7 @@ pub(super) struct Record {
 }
 
 /// The last line of a stream whose export has failed. It is no JSON, so that every reader fails too.
-pub(super) const INCOMPLETE: &str = "the export has failed here, so keys are missing";
+pub(super) const INCOMPLETE_MARKER: &str = "the export has failed here, so keys are missing";
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -55,8 +55,8 @@ impl Record {
     }
 
     pub(super) fn from_line(text: &str) -> Result<Record, String> {
-        if text == INCOMPLETE {
-            return Err(INCOMPLETE.to_owned());
+        if text == INCOMPLETE_MARKER {
+            return Err(INCOMPLETE_MARKER.to_owned());
         }
         if !text.starts_with('{') {
             return Err(
@@ -81,7 +81,7 @@ impl Record {
 
     /// Says which limit the record exceeds, so that no cluster can hold it. `None` if it is within the
     /// limits.
-    pub(super) fn beyond_limits(&self, now_ms: u64) -> Option<String> {
+    pub(super) fn exceeded_limit(&self, now_ms: u64) -> Option<String> {
         let sizes = [
             ("key", self.key.len(), KEY_BYTES_MAX),
             ("value", self.value.len(), VALUE_BYTES_MAX),
@@ -172,7 +172,7 @@ mod tests {
                 value,
                 expires_ms,
             }
-            .beyond_limits(7)
+            .exceeded_limit(7)
         };
         assert_eq!(beyond(0, 0, 0), None);
         for (found, why) in [

@@ -24,7 +24,7 @@ const SCAN_KEYS: usize = 1000;
 const READ_BYTES_MAX: usize = 8 << 20;
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// How many of the keys that exceed KataKV's limits are named in the output.
-const NAMED_MAX: u64 = 10;
+const NAMED_KEYS_MAX: u64 = 10;
 const BEYOND_LIMITS: &str = "string beyond the limits";
 
 struct Source {
@@ -66,10 +66,10 @@ pub(super) async fn copy(address: &str, writer: &mut Writer) -> Result<u64, CliE
     if info.is_cluster() {
         return copy_cluster(source, address, &target, writer).await;
     }
-    info.check_current().map_err(|why| source.failed(why))?;
+    info.check_in_sync().map_err(|why| source.failed(why))?;
     let left_out = note_other_databases(&info, address, &target) + source.copy(writer).await?;
     let info = source.info().await?;
-    info.check_current().map_err(|why| source.failed(why))?;
+    info.check_in_sync().map_err(|why| source.failed(why))?;
     Ok(left_out)
 }
 
@@ -85,7 +85,7 @@ async fn copy_cluster(
     };
     let mut left_out = 0;
     for primary in primaries(&nodes).map_err(|why| first.failed(why))? {
-        let mut source = Source::connect(primary.beside(target)).await?;
+        let mut source = Source::connect(primary.connection_info(target)).await?;
         print::note(format_args!(
             "copying {}, a primary of the Redis Cluster",
             source.server
@@ -190,15 +190,15 @@ impl Source {
     async fn info(&mut self) -> Result<Info, CliError> {
         let question =
             "whether it is one node of a cluster, is a replica out of sync, or has other databases";
-        self.establish(question, &["info"]).await.map(Info)
+        self.query_server_fact(question, &["info"]).await.map(Info)
     }
 
     async fn nodes(&mut self) -> Result<String, CliError> {
-        self.establish("which other primaries its cluster has", &["cluster", "nodes"])
+        self.query_server_fact("which other primaries its cluster has", &["cluster", "nodes"])
             .await
     }
 
-    async fn establish(&mut self, question: &str, command: &[&str]) -> Result<String, CliError> {
+    async fn query_server_fact(&mut self, question: &str, command: &[&str]) -> Result<String, CliError> {
         let answer = cmd(&command[0].to_uppercase())
             .arg(&command[1..])
             .query_async(&mut self.connection)
@@ -228,7 +228,7 @@ impl Source {
                 .query_async(&mut self.connection);
             let keys: Vec<Vec<u8>>;
             (cursor, keys) = scan.await.map_err(failed)?;
-            for keys in self.strings_in_parts(keys).await.map_err(failed)? {
+            for keys in self.string_key_batches(keys).await.map_err(failed)? {
                 for record in self.read(keys).await.map_err(failed)? {
                     writer.add(record).await?;
                 }
@@ -246,7 +246,7 @@ impl Source {
 
     /// Sends each of the `commands` for each of the `keys` in one pipeline, and returns the answers key by
     /// key.
-    async fn ask<T: FromRedisValue>(
+    async fn query_each_key<T: FromRedisValue>(
         &mut self,
         commands: &[&str],
         keys: &[Vec<u8>],
@@ -264,9 +264,14 @@ impl Source {
     }
 
     /// The keys of the strings that are not too large, in parts that fit into memory.
-    async fn strings_in_parts(&mut self, keys: Vec<Vec<u8>>) -> Result<Vec<Vec<Vec<u8>>>, RedisError> {
+    async fn string_key_batches(&mut self, keys: Vec<Vec<u8>>) -> Result<Vec<Vec<Vec<u8>>>, RedisError> {
         let mut strings = Vec::new();
-        for (kind, key) in self.ask::<String>(&["TYPE"], &keys).await?.into_iter().zip(keys) {
+        for (kind, key) in self
+            .query_each_key::<String>(&["TYPE"], &keys)
+            .await?
+            .into_iter()
+            .zip(keys)
+        {
             match kind.as_str() {
                 "string" => strings.push(key),
                 // The key has disappeared since the scan.
@@ -276,7 +281,7 @@ impl Source {
         }
         let mut sized = Vec::new();
         for (length, key) in self
-            .ask::<usize>(&["STRLEN"], &strings)
+            .query_each_key::<usize>(&["STRLEN"], &strings)
             .await?
             .into_iter()
             .zip(strings)
@@ -288,12 +293,12 @@ impl Source {
             }
             sized.push((key, length));
         }
-        Ok(in_parts(sized))
+        Ok(batch_by_size(sized))
     }
 
     async fn read(&mut self, keys: Vec<Vec<u8>>) -> Result<Vec<Record>, RedisError> {
         let found = self
-            .ask::<(Option<Vec<u8>>, i64)>(&["GET", "PTTL"], &keys)
+            .query_each_key::<(Option<Vec<u8>>, i64)>(&["GET", "PTTL"], &keys)
             .await?;
         let mut records = Vec::new();
         let now_ms = unix_ms();
@@ -308,7 +313,7 @@ impl Source {
                 value: value.into(),
                 expires_ms: u64::try_from(ttl_ms).ok().map(|ttl_ms| now_ms + ttl_ms),
             };
-            match record.beyond_limits(now_ms) {
+            match record.exceeded_limit(now_ms) {
                 Some(why) => self.leave_out(&record.key, &why),
                 None => records.push(record),
             }
@@ -319,14 +324,14 @@ impl Source {
     fn leave_out(&mut self, key: &Bytes, why: &str) {
         let count = self.left_out.entry(BEYOND_LIMITS.to_owned()).or_default();
         *count += 1;
-        if *count <= NAMED_MAX {
+        if *count <= NAMED_KEYS_MAX {
             print::note(format_args!("left out {:.100}: {why}", key.to_string()));
         }
     }
 }
 
 /// Groups keys, given with the lengths of their values, into parts that are small enough to read together.
-fn in_parts<K>(sized: impl IntoIterator<Item = (K, usize)>) -> Vec<Vec<K>> {
+fn batch_by_size<K>(sized: impl IntoIterator<Item = (K, usize)>) -> Vec<Vec<K>> {
     let mut parts = Vec::<Vec<K>>::new();
     let mut bytes = 0;
     for (key, length) in sized {
@@ -349,7 +354,7 @@ mod tests {
     #[test]
     fn values_are_read_together_up_to_a_bound() {
         let lengths = [READ_BYTES_MAX - 1, 1, 1, 2, READ_BYTES_MAX];
-        assert_eq!(in_parts((0..).zip(lengths)), [&[0, 1][..], &[2, 3], &[4]]);
+        assert_eq!(batch_by_size((0..).zip(lengths)), [&[0, 1][..], &[2, 3], &[4]]);
     }
 
     #[test]

@@ -21,7 +21,7 @@ impl Info {
     }
 
     /// Fails if the server is a replica that is out of sync, whose keys may be missing or stale.
-    pub(super) fn check_current(&self) -> Result<(), String> {
+    pub(super) fn check_in_sync(&self) -> Result<(), String> {
         match self.has("role", "slave") && !self.has("master_link_status", "up") {
             true => Err("it is a replica that is not in sync with its primary. Import from the primary. If that is gone for \
                          good, promote this one with REPLICAOF NO ONE".into()),
@@ -55,7 +55,7 @@ pub(super) fn primaries(nodes: &str) -> Result<Vec<Primary>, String> {
     if nodes.contains(" [") {
         return Err("slots of its cluster are being migrated. Wait until that has ended".into());
     }
-    let primaries = Vec::from_iter(nodes.lines().filter_map(primary));
+    let primaries = Vec::from_iter(nodes.lines().filter_map(parse_primary));
     let ranges = primaries.iter().flat_map(|primary| &primary.slots);
     match ranges.map(|(first, last)| (*first..=*last).len()).sum() {
         SLOTS => Ok(primaries),
@@ -65,7 +65,7 @@ pub(super) fn primaries(nodes: &str) -> Result<Vec<Primary>, String> {
     }
 }
 
-fn primary(line: &str) -> Option<Primary> {
+fn parse_primary(line: &str) -> Option<Primary> {
     let [_, address, flags, _, _, _, _, _, slots @ ..] = &Vec::from_iter(line.split_whitespace())[..] else {
         return None;
     };
@@ -89,7 +89,7 @@ fn primary(line: &str) -> Option<Primary> {
 impl Primary {
     /// The connection settings for this primary, with the password and the encryption of the node that was
     /// `asked`.
-    pub(super) fn beside(&self, asked: &ConnectionInfo) -> ConnectionInfo {
+    pub(super) fn connection_info(&self, asked: &ConnectionInfo) -> ConnectionInfo {
         let mut address = asked.addr().clone();
         match (self.address.clone(), &mut address) {
             (None, _) => {}
@@ -113,7 +113,7 @@ mod tests {
             ("role:slave\r\nmaster_link_status:up", true),
             ("role:slave\r\nmaster_link_status:down", false),
         ] {
-            assert_eq!(Info(info.into()).check_current().is_ok(), is_current, "{info}");
+            assert_eq!(Info(info.into()).check_in_sync().is_ok(), is_current, "{info}");
         }
     }
 
@@ -128,7 +128,7 @@ mod tests {
             primaries(nodes)
                 .unwrap()
                 .iter()
-                .map(|primary| primary.beside(&asked)),
+                .map(|primary| primary.connection_info(&asked)),
         );
         let addresses = Vec::from_iter(all.iter().map(|info| info.addr().to_string()));
         assert_eq!(addresses, ["127.0.0.1:7", "127.0.0.2:2", "localhost:4"]);

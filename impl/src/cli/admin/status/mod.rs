@@ -43,17 +43,17 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
     let (layout, cause) = match client.layout().await {
         // Stop here. Asking for the status would take as long, and end in the same error.
         Err(Error::Unavailable { attempts }) if began.elapsed() >= client.timeout() => {
-            return Err(no_answer(&attempts, attempts.cause));
+            return Err(no_answer_error(&attempts, attempts.cause));
         }
         Err(Error::Unavailable { attempts }) => (None, attempts.cause),
         layout => (layout.ok(), None),
     };
     let cluster = match client.status().await {
-        Err(Error::Unavailable { attempts }) => return Err(no_answer(&attempts, cause)),
+        Err(Error::Unavailable { attempts }) => return Err(no_answer_error(&attempts, cause)),
         cluster => cluster?,
     };
     if cluster.nodes.iter().all(Option::is_none) {
-        return Err(no_answer(&cluster.failures.join("; "), cause));
+        return Err(no_answer_error(&cluster.failures.join("; "), cause));
     }
     let (known, hindrances, health_reports) =
         tokio::join!(client.versions(), client.hindrances(), client.health_reports());
@@ -72,21 +72,21 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
     );
     print::result(format_args!(
         "{}{}{}{}\n{}",
-        table::of(&cluster, layout.as_ref()),
-        hindrances.iter().flat_map(lines).collect::<String>(),
-        scrubs(&health_reports),
-        tolerance(reports, layout.as_ref()),
+        table::render_status(&cluster, layout.as_ref()),
+        hindrances.iter().flat_map(hindrance_lines).collect::<String>(),
+        describe_scrubs(&health_reports),
+        describe_fault_tolerance(reports, layout.as_ref()),
         versions.trim_end()
     ))
 }
 
 /// Printed before all other advice about damage, because a status cannot distinguish a failed read from a
 /// wrong checksum.
-const MAY_PASS: &str = "First read the log of each node below. If it says only that files `cannot be read`, the data may be intact: \
+const TRANSIENT_DAMAGE_ADVICE: &str = "First read the log of each node below. If it says only that files `cannot be read`, the data may be intact: \
     discard nothing, and make the disk readable. The node then recovers by itself, and its finding ends\n";
 
 /// Printed if several nodes are damaged. It comes before the advice for each node, which it restricts.
-const SEVERAL_DAMAGED: &str = "Several nodes are damaged. Leave them running, and make a `katakv backup` first. If all three \
+const SEVERAL_DAMAGED_ADVICE: &str = "Several nodes are damaged. Leave them running, and make a `katakv backup` first. If all three \
     replicas of a partition are on damaged nodes, as when all nodes are damaged, rebuild none, because any of them may be the last \
     intact one: stop the clients, back up, and restore that backup. Otherwise rebuild one at a time, as below: stop the next one only \
     when this status no longer says `rebuilding`. Begin with the nodes whose logs say `outdated values`. If no other node has its \
@@ -94,7 +94,7 @@ const SEVERAL_DAMAGED: &str = "Several nodes are damaged. Leave them running, an
     `katakv recover`\n";
 
 /// The age of each node's last scrub pass, and the damaged files.
-fn scrubs(health_reports: &[HealthReport]) -> String {
+fn describe_scrubs(health_reports: &[HealthReport]) -> String {
     let mut ages = Vec::new();
     let mut findings = String::new();
     for HealthReport { node, scrub, .. } in health_reports {
@@ -116,10 +116,10 @@ fn scrubs(health_reports: &[HealthReport]) -> String {
         }
     }
     if findings.lines().count() > 1 {
-        findings.insert_str(0, SEVERAL_DAMAGED);
+        findings.insert_str(0, SEVERAL_DAMAGED_ADVICE);
     }
     if !findings.is_empty() {
-        findings.insert_str(0, MAY_PASS);
+        findings.insert_str(0, TRANSIENT_DAMAGE_ADVICE);
     }
     if ages.is_empty() {
         return String::new();
@@ -128,7 +128,7 @@ fn scrubs(health_reports: &[HealthReport]) -> String {
 }
 
 /// The bad links, and how many more nodes may fail.
-fn tolerance(reports: Reports<'_>, layout: Option<&Layout>) -> String {
+fn describe_fault_tolerance(reports: Reports<'_>, layout: Option<&Layout>) -> String {
     let links = reports
         .bad_links()
         .into_iter()
@@ -141,7 +141,7 @@ fn tolerance(reports: Reports<'_>, layout: Option<&Layout>) -> String {
 }
 
 /// The lines that say what a node has stopped or waits for, such as `stopped: n0 has stopped p3 ...`.
-fn lines(Hindrances { node, waits, stopped }: &Hindrances) -> impl Iterator<Item = String> {
+fn hindrance_lines(Hindrances { node, waits, stopped }: &Hindrances) -> impl Iterator<Item = String> {
     let texts = [("stopped", stopped), ("waiting", waits)].into_iter();
     texts.filter_map(move |(kind, text)| Some(format!("{kind}: {node} {}\n", text.as_ref()?)))
 }
@@ -154,7 +154,7 @@ fn add_hindrances(status: &mut Value, all: &[Hindrances]) {
     }
 }
 
-fn no_answer(attempts: &str, cause: Option<Cause>) -> CliError {
+fn no_answer_error(attempts: &str, cause: Option<Cause>) -> CliError {
     let next = if cause == Some(Cause::UnresolvedName) {
         "A host name was not resolved. Check the name and the name servers, or give a longer --timeout-ms."
     } else {

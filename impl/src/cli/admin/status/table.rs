@@ -7,7 +7,7 @@ use katakv_wire::wire::{ClusterStatus, DiskUsage, FollowerLag, PartitionStatus, 
 use std::fmt::Write;
 use tabular::{Row, Table, row};
 
-pub(super) fn of(status: &ClusterStatus, layout: Option<&Layout>) -> String {
+pub(super) fn render_status(status: &ClusterStatus, layout: Option<&Layout>) -> String {
     let is_shown = |place: usize| !layout.is_some_and(|layout| layout.is_removed(NodeId(place as u8)));
     let mut text = String::new();
     if let Some(node) = status.nodes.iter().flatten().next() {
@@ -31,17 +31,17 @@ pub(super) fn of(status: &ClusterStatus, layout: Option<&Layout>) -> String {
             .into_iter()
             .enumerate()
             .filter(|(node, _)| is_shown(*node));
-        let replicas = replicas.map(|(_, replica)| positions(replica));
+        let replicas = replicas.map(|(_, replica)| describe_positions(replica));
         table.add_row(replicas.fold(row!(of.partition, leader, of.epoch), Row::with_cell));
     }
-    let _ = write!(text, "{table}\n{}", disk_use(status));
+    let _ = write!(text, "{table}\n{}", disk_use_table(status));
     // List the nodes only once the layout has changed. Until then, the configuration file lists them.
     for layout in layout.iter().filter(|layout| layout.version() > 0) {
-        let _ = write!(text, "\n{}", nodes(layout));
+        let _ = write!(text, "\n{}", node_table(layout));
     }
-    let moves = layout.into_iter().flat_map(Layout::moves).map(moving);
+    let moves = layout.into_iter().flat_map(Layout::moves).map(describe_move);
     for (number, warning) in moves
-        .chain(layout.into_iter().flat_map(leaving))
+        .chain(layout.into_iter().flat_map(leaving_node_lines))
         .chain(warnings(status))
         .enumerate()
     {
@@ -51,7 +51,7 @@ pub(super) fn of(status: &ClusterStatus, layout: Option<&Layout>) -> String {
     text
 }
 
-fn nodes(layout: &Layout) -> Table {
+fn node_table(layout: &Layout) -> Table {
     let mut table = Table::new("{:<}  {:<}  {:<}").with_row(row!("node", "address", "holds"));
     for (node, address) in layout
         .nodes()
@@ -67,7 +67,7 @@ fn nodes(layout: &Layout) -> Table {
     table
 }
 
-fn leaving(layout: &Layout) -> impl Iterator<Item = String> {
+fn leaving_node_lines(layout: &Layout) -> impl Iterator<Item = String> {
     let leaving = layout
         .list()
         .present()
@@ -77,21 +77,21 @@ fn leaving(layout: &Layout) -> impl Iterator<Item = String> {
     })
 }
 
-fn moving((partition, Move { from, to, is_joint }): (Partition, Move)) -> String {
+fn describe_move((partition, Move { from, to, is_joint }): (Partition, Move)) -> String {
     match is_joint {
         true => format!("moving: {partition} from {from} to {to}, both groups decide"),
         false => format!("moving: {partition} from {from} to {to}, which catches up"),
     }
 }
 
-fn positions(replica: Option<&PartitionStatus>) -> String {
+fn describe_positions(replica: Option<&PartitionStatus>) -> String {
     match replica {
         Some(of) => format!("{} {} {} {}", of.last, of.durable, of.commit, of.applied),
         None => "-".to_owned(),
     }
 }
 
-fn disk_use(status: &ClusterStatus) -> Table {
+fn disk_use_table(status: &ClusterStatus) -> Table {
     let mut table = Table::new("{:<}  {:>}  {:>}  {:>}").with_row(row!("disk use", "wal", "store", "free"));
     for node in status.nodes.iter().flatten() {
         let DiskUsage { wal, store, free } = node.disk_usage;
@@ -190,7 +190,7 @@ mod tests {
         partitions[5].checks_rollback = true;
         // A node can report fewer partitions than there are.
         partitions.remove(0);
-        let text = of(
+        let text = render_status(
             &ClusterStatus {
                 nodes: vec![deposed, None, rebuilt],
                 failures: vec!["n1: cannot connect: refused".to_owned()],
@@ -214,7 +214,7 @@ mod tests {
     #[test]
     fn warns_if_addresses_are_in_the_wrong_order() {
         let text = |nodes| {
-            of(
+            render_status(
                 &ClusterStatus {
                     nodes,
                     failures: Vec::new(),

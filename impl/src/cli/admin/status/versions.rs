@@ -26,13 +26,13 @@ pub(crate) fn table(versions: &ClusterVersions) -> String {
             "\nsick: {node} leads only what no other node can, because {fault}"
         );
     }
-    if let Some(waits_for) = waits_for(versions) {
+    if let Some(waits_for) = describe_pending_upgrade(versions) {
         let _ = writeln!(text, "\nupgrade: {waits_for}");
     }
     text
 }
 
-fn waits_for(versions: &ClusterVersions) -> Option<String> {
+fn describe_pending_upgrade(versions: &ClusterVersions) -> Option<String> {
     let (version, whom) = match versions.next_step()? {
         UpgradeStep::Nodes(version, nodes) => (version, versions.describe(&nodes)),
         UpgradeStep::Operator(version) => (version, "`katakv upgrade finish`".to_owned()),

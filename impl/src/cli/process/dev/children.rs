@@ -22,24 +22,24 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The children that are running. They are killed when this is dropped.
 #[derive(Debug)]
-pub(crate) struct Children(Vec<Member>);
+pub(crate) struct Children(Vec<ChildProcess>);
 
 #[derive(Debug)]
-struct Member {
+struct ChildProcess {
     name: String,
     address: SocketAddr,
     log: PathBuf,
     process: Child,
 }
 
-fn cannot_start(name: &str, error: io::Error) -> CliError {
+fn start_error(name: &str, error: io::Error) -> CliError {
     CliError::failed(format!("cannot start {name}: {error}"))
 }
 
 const ROUTER: &str = "router";
 
 /// The flag with which a child stops when this process does.
-const WITH_PARENT: &str = "--exit-with-parent";
+const EXIT_WITH_PARENT_FLAG: &str = "--exit-with-parent";
 
 impl Children {
     /// Starts the nodes, with `node_args`, and the router. If one of them cannot be started, the others stop.
@@ -70,11 +70,11 @@ impl Children {
         let log = layout.data.join("logs").join(format!("{name}.log"));
         let process = std::env::current_exe().and_then(|program| {
             let mut command = Command::new(program);
-            command.args(args).arg(WITH_PARENT);
+            command.args(args).arg(EXIT_WITH_PARENT_FLAG);
             Child::start(command, &log)
         });
-        let process = process.map_err(|error| cannot_start(&name, error))?;
-        self.0.push(Member {
+        let process = process.map_err(|error| start_error(&name, error))?;
+        self.0.push(ChildProcess {
             name,
             address,
             log,
@@ -95,18 +95,18 @@ impl Children {
         child
             .process
             .restart()
-            .map_err(|error| cannot_start(&child.name, error))
+            .map_err(|error| start_error(&child.name, error))
     }
 
     /// The highest peak memory use among the children, each since its start.
     pub(crate) fn memory_peak_mib(&self) -> Result<u64, CliError> {
-        let higher = |peak: u64, child: &Member| Some(child.process.memory_peak_mib()?.max(peak));
+        let higher = |peak: u64, child: &ChildProcess| Some(child.process.memory_peak_mib()?.max(peak));
         let peak = self.0.iter().try_fold(0, higher);
         peak.ok_or_else(|| CliError::failed("a node has ended during the run"))
     }
 
     /// A line about each child: its name, address and process id.
-    pub(crate) fn lines(&self) -> impl Iterator<Item = String> {
+    pub(crate) fn summary_lines(&self) -> impl Iterator<Item = String> {
         self.0.iter().map(|child| {
             let address = child.address.to_string();
             let pid = child.process.pid();
@@ -173,7 +173,7 @@ impl Children {
                 return true;
             };
             let args = child.process.command().get_args();
-            let args: Vec<&OsStr> = args.filter(|arg| *arg != WITH_PARENT).collect();
+            let args: Vec<&OsStr> = args.filter(|arg| *arg != EXIT_WITH_PARENT_FLAG).collect();
             let first = if status.code() == Some(Code::Damaged as i32) {
                 "its data is damaged: run the `katakv rebuild` at the end of that log, then\n  "
             } else { "" };

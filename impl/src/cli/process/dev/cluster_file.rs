@@ -17,7 +17,7 @@ use toml_edit::{DocumentMut, Formatted, Item, Value};
 pub(super) type Addresses = Vec<SocketAddr>;
 
 /// The comment that marks a setting which stays in the file only for as long as its option is given.
-const BY_OPTION: &str = " # only while `katakv dev` has --split-transactions";
+const SET_BY_OPTION_COMMENT: &str = " # only while `katakv dev` has --split-transactions";
 
 pub(super) struct ClusterFile(DocumentMut);
 
@@ -67,9 +67,9 @@ reserve_bytes = {reserve_bytes} # less on a small disk
     }
 
     /// Replaces each of the `old` addresses with the corresponding `new` one.
-    pub(super) fn move_to(&mut self, old: &Addresses, new: &Addresses) {
-        struct Move<'a>(&'a Addresses, &'a Addresses);
-        impl VisitMut for Move<'_> {
+    pub(super) fn replace_addresses(&mut self, old: &Addresses, new: &Addresses) {
+        struct AddressReplacer<'a>(&'a Addresses, &'a Addresses);
+        impl VisitMut for AddressReplacer<'_> {
             fn visit_string_mut(&mut self, text: &mut Formatted<String>) {
                 let mut pairs = self.0.iter().zip(self.1);
                 if let Some((_, new)) =
@@ -81,7 +81,7 @@ reserve_bytes = {reserve_bytes} # less on a small disk
                 }
             }
         }
-        Move(old, new).visit_document_mut(&mut self.0);
+        AddressReplacer(old, new).visit_document_mut(&mut self.0);
     }
 
     pub(super) fn set_credentials(&mut self, dir: &Path) {
@@ -95,9 +95,13 @@ reserve_bytes = {reserve_bytes} # less on a small disk
             .0
             .get(section)
             .and_then(|section| section.get(key)?.as_value());
-        let is_by_option = value.and_then(|value| value.decor().suffix()?.as_str()) == Some(BY_OPTION);
+        let is_by_option =
+            value.and_then(|value| value.decor().suffix()?.as_str()) == Some(SET_BY_OPTION_COMMENT);
         if splits && value.is_none() {
-            self.set([section, key], Value::from(true).decorated(" ", BY_OPTION));
+            self.set(
+                [section, key],
+                Value::from(true).decorated(" ", SET_BY_OPTION_COMMENT),
+            );
         } else if !splits && is_by_option {
             self.forget_split_transactions();
         }

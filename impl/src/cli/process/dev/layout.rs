@@ -55,10 +55,10 @@ impl Options {
 }
 
 /// The marker file that is in the directory while the nodes are being initialized.
-const UNFINISHED: &str = "unfinished";
+const UNFINISHED_MARKER_FILE: &str = "unfinished";
 /// The file with the last value of `--port`. It distinguishes the addresses that `dev` has written from the
 /// user's.
-const PORT: &str = "port";
+const PORT_FILE: &str = "port";
 
 impl Layout {
     /// Checks that the ports are free, and creates what is missing.
@@ -108,7 +108,7 @@ impl Layout {
             }
             credentials = before.security.credentials;
             let mut content = ClusterFile::load(&file).map_err(failed)?;
-            let last_port = fs::read_to_string(data.join(PORT))
+            let last_port = fs::read_to_string(data.join(PORT_FILE))
                 .ok()
                 .and_then(|text| text.parse().ok());
             let last_port = last_port.unwrap_or_else(|| {
@@ -120,7 +120,7 @@ impl Layout {
                     _ => port,
                 }
             });
-            content.move_to(&options.addresses_from(last_port), &addresses);
+            content.replace_addresses(&options.addresses_from(last_port), &addresses);
             content
         } else {
             ClusterFile::new(&data, &addresses, placement)
@@ -136,7 +136,7 @@ impl Layout {
         }
         content.split_transactions(options.split_transactions);
         content.store(&file).map_err(failed)?;
-        fs::write(data.join(PORT), port.to_string()).map_err(failed)?;
+        fs::write(data.join(PORT_FILE), port.to_string()).map_err(failed)?;
         let stored = config::load(&file)?;
         if options.split_transactions && !stored.redis.split_transactions {
             let why = format!(
@@ -181,7 +181,7 @@ impl Layout {
     /// Initializes the nodes if none of them has any data, or if an earlier attempt did not finish. If only
     /// some nodes have no data, they have lost it.
     fn initialize(&self) -> Result<(), CliError> {
-        let unfinished = self.data.join(UNFINISHED);
+        let unfinished = self.data.join(UNFINISHED_MARKER_FILE);
         let is_new = |id| directory::is_empty(&self.node_data(id)).unwrap_or(false);
         if !unfinished.exists() && !(0..self.nodes.len()).all(is_new) {
             return Ok(());
@@ -310,7 +310,7 @@ mod tests {
         for is_of_user in [true, false] {
             fs::write(&file, &text).unwrap();
             if !is_of_user {
-                fs::remove_file(file.with_file_name(PORT)).unwrap();
+                fs::remove_file(file.with_file_name(PORT_FILE)).unwrap();
             }
             prepare(dir.path(), 3, [false, false]);
             assert_eq!(config::load(&file).unwrap().redis.split_transactions, is_of_user);

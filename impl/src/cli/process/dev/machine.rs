@@ -5,12 +5,12 @@ use std::path::Path;
 
 /// The limit of open files that `dev` asks for. macOS allows no more, whatever its hard limit says, and its
 /// default is 256.
-const FILES_WANTED: u64 = 10_240;
+const OPEN_FILES_WANTED: u64 = 10_240;
 
 /// Lets the children open more files, as far as the hard limit allows.
-pub(super) fn allow_open_files() {
+pub(super) fn raise_open_files_limit() {
     let mut limit = getrlimit(Resource::Nofile);
-    let wanted = FILES_WANTED.min(limit.maximum.unwrap_or(u64::MAX));
+    let wanted = OPEN_FILES_WANTED.min(limit.maximum.unwrap_or(u64::MAX));
     limit.current = limit.current.map(|current| current.max(wanted));
     // If that fails, the nodes take fewer connections.
     let _ = setrlimit(Resource::Nofile, limit);
@@ -41,10 +41,10 @@ mod tests {
     #[test]
     fn a_low_limit_of_open_files_is_raised() {
         let mut limit = getrlimit(Resource::Nofile);
-        let wanted = FILES_WANTED.min(limit.maximum.unwrap_or(u64::MAX));
+        let wanted = OPEN_FILES_WANTED.min(limit.maximum.unwrap_or(u64::MAX));
         limit.current = Some(wanted - 1);
         setrlimit(Resource::Nofile, limit).unwrap();
-        allow_open_files();
+        raise_open_files_limit();
         assert_eq!(getrlimit(Resource::Nofile).current, Some(wanted));
     }
 }

@@ -78,14 +78,14 @@ pub(crate) async fn run(args: Args) -> Result<Code, CliError> {
         split_transactions: args.split_transactions,
     };
     let layout = Layout::prepare(args.data, options)?;
-    machine::allow_open_files();
-    let mut children = Children::start(&layout, &recording(args.record.as_deref()))?;
+    machine::raise_open_files_limit();
+    let mut children = Children::start(&layout, &recording_args(args.record.as_deref()))?;
     let data = layout.data.display();
     print::note(format_args!(
         "cluster {}, data and logs in {data}",
         layout.cluster
     ));
-    children.lines().for_each(print::note);
+    children.summary_lines().for_each(print::note);
     let ready = async {
         wait_for_leaders(&layout).await;
         print_examples(&layout);
@@ -161,6 +161,6 @@ Ctrl-C stops everything."
 }
 
 /// The arguments with which nodes record into `dir`, if there is one.
-pub(crate) fn recording(dir: Option<&Path>) -> Vec<OsString> {
+pub(crate) fn recording_args(dir: Option<&Path>) -> Vec<OsString> {
     dir.map_or_else(Vec::new, |dir| vec!["--record".into(), dir.into()])
 }
