@@ -54,7 +54,7 @@ impl Adapter {
             seq,
             ..Answer::default()
         };
-        for effect in self.effects(event)? {
+        for effect in self.handle_event(event)? {
             if let Effect::Persist(record) = &effect {
                 answer.records = Some(vec![serde_json::to_value(record)?]);
             }
@@ -70,7 +70,7 @@ impl Adapter {
         Ok(json(&WithLeader { answer, leads }))
     }
 
-    fn effects(&mut self, event: Event) -> anyhow::Result<Vec<Effect>> {
+    fn handle_event(&mut self, event: Event) -> anyhow::Result<Vec<Effect>> {
         let mut effects = Vec::new();
         let input = match event {
             Event::Start {

@@ -13,7 +13,7 @@ use serde::Serialize;
 use std::collections::{BTreeSet, VecDeque};
 
 /// The ids of the model's own requests are below this value. The requests that a case adds get higher ids.
-const FIRST_QUESTION: u64 = 100;
+const FIRST_ADDED_REQUEST_ID: u64 = 100;
 
 /// A test vector: one line of a file of `--export`. It begins with an empty disk.
 /// Exported cases always expect `vote`, so a runner must translate `vote_for`. A new release adds cases only
@@ -88,7 +88,9 @@ impl Occasion {
             Message::PreVote { epoch, .. } if *epoch == node.epoch() && node.leader() == Some(*from) => {
                 Occasion::LeaderAsks
             }
-            Message::Appended { matched, .. } if is_overtaken(node, *from, *matched) => Occasion::Overtaken,
+            Message::Appended { matched, .. } if are_followers_ahead(node, *from, *matched) => {
+                Occasion::Overtaken
+            }
             _ if Stage::needed_for(node, input) == Stage::Failover => Occasion::Conflict,
             _ => Occasion::Other,
         }
@@ -96,7 +98,7 @@ impl Occasion {
 }
 
 /// Whether both followers have synced more than their leader `node`, once `from` has reported `matched`.
-fn is_overtaken(node: &MemNode, from: NodeId, matched: Index) -> bool {
+fn are_followers_ahead(node: &MemNode, from: NodeId, matched: Index) -> bool {
     let mut others = node.followers().filter(|(peer, _)| *peer != from);
     matched > node.durable() && others.any(|(_, progress)| progress.matched > node.durable())
 }
@@ -130,7 +132,7 @@ impl World {
     }
 
     /// Whether the step of `node` needs the rules of a later stage.
-    pub fn is_beyond(&self, node: &MemNode, transition: &Transition) -> bool {
+    pub fn needs_later_stage(&self, node: &MemNode, transition: &Transition) -> bool {
         (transition.input.as_ref()).is_some_and(|input| Stage::needed_for(node, input) > self.stage)
     }
 
@@ -148,7 +150,7 @@ impl World {
     /// Builds the case for `node` from `path`. The case ends before the first step that needs a later stage.
     pub fn case(&self, node: NodeId, path: &[Action]) -> Case {
         let mut state = self.empty.clone();
-        let mut view = View::default();
+        let mut view = CaseBuilder::default();
         view.step(
             None,
             [state.replica(node).node(); 2],
@@ -159,7 +161,7 @@ impl World {
             let transition = self.perform(&state, action);
             if action.node() == node {
                 let [before, after] = [&state, &transition.state].map(|state| state.replica(node).node());
-                if taken > 0 && self.is_beyond(before, &transition) {
+                if taken > 0 && self.needs_later_stage(before, &transition) {
                     break;
                 }
                 view.taken = taken;
@@ -169,7 +171,7 @@ impl World {
                 let step = view.step(transition.input.as_deref(), [before, after], &transition.effects);
                 match taken {
                     0 => step.expected = None,
-                    _ => view.ask(
+                    _ => view.add_query_step(
                         after,
                         &self.cluster.key().to_string(),
                         self.keys,
@@ -179,7 +181,7 @@ impl World {
             }
             state = transition.state;
         }
-        let compared = self.stage.compared();
+        let compared = self.stage.compared_output_kinds();
         let mut steps = view.steps;
         for step in &mut steps {
             self.keys.rename_in_event(&mut step.input);
@@ -207,7 +209,7 @@ impl World {
 
 /// A case under construction.
 #[derive(Default)]
-struct View {
+struct CaseBuilder {
     steps: Vec<Step>,
     taken: usize,
     questions: u64,
@@ -225,7 +227,7 @@ struct Unsynced {
     held: Vec<Output>,
 }
 
-impl View {
+impl CaseBuilder {
     fn crash(&mut self, keep: usize, [before, after]: [&MemNode; 2]) {
         self.unsynced.drain(..keep);
         let survives = |index: &Index| before.log().epoch_at(*index) == after.log().epoch_at(*index);
@@ -287,12 +289,12 @@ impl View {
 
     /// Adds a step with requests that change no state, and so are not steps of the model. Their replies show
     /// which leader the node follows, and what it has applied.
-    fn ask(&mut self, node: &MemNode, key: &str, keys: Keys, tokens: BTreeSet<EntryId>) {
+    fn add_query_step(&mut self, node: &MemNode, key: &str, keys: Keys, tokens: BTreeSet<EntryId>) {
         let mut requests = Vec::new();
         let mut expected = Expected::default();
         let mut next_id = || {
             self.questions += 1;
-            FIRST_QUESTION + self.questions
+            FIRST_ADDED_REQUEST_ID + self.questions
         };
         if !node.serving() {
             let id = next_id();

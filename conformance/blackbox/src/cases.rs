@@ -33,12 +33,12 @@ pub struct Cases {
     pub edges: usize,
     /// The random walks that all shards together take.
     pub walks: usize,
-    sources: Vec<Source>,
+    sources: Vec<CaseSource>,
 }
 
 /// The path and the replica from which a case is built.
 #[derive(Clone)]
-struct Source {
+struct CaseSource {
     world: Arc<World>,
     node: NodeId,
     path: Vec<Action>,
@@ -46,7 +46,7 @@ struct Source {
 
 /// Configures `cluster` like the model of release 0.4.0, in which a vote does not name the candidate's log.
 /// Other projects already pass these cases, so the cases must not change.
-fn as_released(cluster: Cluster) -> Cluster {
+fn with_released_rules(cluster: Cluster) -> Cluster {
     let [_today, of_0_4_0, ..] = Cluster::RELEASES;
     of_0_4_0(cluster).with_drained_start()
 }
@@ -67,14 +67,14 @@ impl Cases {
             };
             let world = Arc::new(World::new(
                 stage,
-                as_released(Cluster::new(scope, &Correct)),
+                with_released_rules(Cluster::new(scope, &Correct)),
                 keys,
             ));
             let paths = match kind {
                 Paths::EveryEdge => Graph::walk(&world.cluster, |before, action, transition| {
                     let node = before.replica(action.node()).node();
                     assert!(
-                        !world.is_beyond(node, transition),
+                        !world.needs_later_stage(node, transition),
                         "no case would have `{action}` of {}",
                         scope.name
                     );
@@ -84,7 +84,7 @@ impl Cases {
                 Paths::Walks(count) => cases.take_walks(&world, count, WALK_STEPS_MAX),
                 Paths::LongWalks(count) => cases.take_walks(&world, count, LONG_WALK_STEPS_MAX),
             };
-            cases.sources.extend(distinct(&world, &paths));
+            cases.sources.extend(distinct_sources(&world, &paths));
         }
         if let Some(trace) = stage.trace() {
             // The trace of `failover` uses several keys. Like the long walks, it was added after the first
@@ -94,8 +94,14 @@ impl Cases {
             } else {
                 Keys::One
             };
-            let world = World::new(stage, as_released(trace.cluster().expect("it has a scope")), keys);
-            cases.sources.extend(distinct(&Arc::new(world), &[trace.steps]));
+            let world = World::new(
+                stage,
+                with_released_rules(trace.cluster().expect("it has a scope")),
+                keys,
+            );
+            cases
+                .sources
+                .extend(distinct_sources(&Arc::new(world), &[trace.steps]));
         }
         // Sort the cases with several keys last, so that each older case keeps its line among the test
         // vectors, and its shard.
@@ -112,7 +118,7 @@ impl Cases {
 
     /// Keeps only the cases that use `keys`.
     #[cfg(test)]
-    pub(crate) fn with(mut self, keys: Keys) -> Cases {
+    pub(crate) fn filter_by_keys(mut self, keys: Keys) -> Cases {
         self.sources.retain(|source| source.world.keys == keys);
         self
     }
@@ -138,7 +144,7 @@ impl Cases {
     /// case that passes. Returns an error if the program cannot be started.
     pub fn test(&self, program: &Program, mut passed: impl FnMut()) -> anyhow::Result<Option<Failure>> {
         let mut process = program.start()?;
-        for (case, Source { world, node, path }) in self.iter().zip(&self.sources) {
+        for (case, CaseSource { world, node, path }) in self.iter().zip(&self.sources) {
             if let Err(stop) = run(&mut process, &case) {
                 drop(process);
                 return Ok(Some(Failure::shrunk(program, world, *node, path, stop)));
@@ -177,7 +183,7 @@ fn walk(world: &World, number: u64, steps_max: usize) -> Vec<Action> {
 
 /// Returns one source for each distinct sequence of inputs that a replica gets on `paths`. Omits a sequence
 /// that is a prefix of another one.
-fn distinct(world: &Arc<World>, paths: &[Vec<Action>]) -> Vec<Source> {
+fn distinct_sources(world: &Arc<World>, paths: &[Vec<Action>]) -> Vec<CaseSource> {
     let mut covered = Digests::default();
     let mut ends = Vec::new();
     for path in paths {
@@ -189,7 +195,7 @@ fn distinct(world: &Arc<World>, paths: &[Vec<Action>]) -> Vec<Source> {
             let node = action.node();
             let transition = world.perform(&state, action);
             let replica = usize::from(node.0);
-            has_left[replica] |= world.is_beyond(state.replica(node).node(), &transition);
+            has_left[replica] |= world.needs_later_stage(state.replica(node).node(), &transition);
             state = transition.state;
             if !has_left[replica] {
                 let kept = match action {
@@ -205,7 +211,7 @@ fn distinct(world: &Arc<World>, paths: &[Vec<Action>]) -> Vec<Source> {
         ends.extend(views);
     }
     ends.retain(|(inputs, ..)| covered.insert(*inputs));
-    let source = |(_, node, path): (u64, NodeId, &[Action])| Source {
+    let source = |(_, node, path): (u64, NodeId, &[Action])| CaseSource {
         world: Arc::clone(world),
         node,
         path: path.to_vec(),

@@ -48,7 +48,7 @@ impl Expected {
             | Event::Message {
                 message: Message::Appended { .. },
                 ..
-            } => pushes(after),
+            } => commit_only_appends(after),
             _ => Vec::new(),
         };
         let mut expected = Expected::default();
@@ -120,7 +120,7 @@ fn supersedes(one: &Output, other: &Output) -> bool {
 }
 
 /// The appends without entries by which a leader may pass on its commit index.
-fn pushes(node: &MemNode) -> Vec<Output> {
+fn commit_only_appends(node: &MemNode) -> Vec<Output> {
     let mut pushes = Vec::new();
     for (peer, progress) in node.followers() {
         let push = |prev| Message::Append {

@@ -1,7 +1,7 @@
 //! Shrinks a failed case, describes it and draws it.
 
 use crate::case::{World, possible_steps};
-use crate::keys::{Keys, SPREAD};
+use crate::keys::{Keys, SEVERAL_KEYS_NOTE};
 use crate::lines::{Output, Request, json};
 use crate::printed::printable;
 use crate::process::{Broken, Program};
@@ -29,7 +29,7 @@ const SHRINK_TIMEOUT: Duration = Duration::from_secs(30);
 const OUTPUTS_MAX: usize = 10;
 const EXCHANGES_MAX: usize = 6;
 
-const NEED_NOT_BE_UNSAFE: &str = "A node that differs from the model need not be unsafe. \
+const MAY_BE_SAFE_NOTE: &str = "A node that differs from the model need not be unsafe. \
     If yours is meant to differ, `katakv-conformance test --promises` checks only its guarantees.";
 
 /// A path of the model at whose end the node under test behaves differently from the model.
@@ -93,7 +93,7 @@ impl Failure {
 
     /// Describes the failure in one sentence.
     fn summary(&self) -> String {
-        let when = match (self.trace.steps.len(), self.question()) {
+        let when = match (self.trace.steps.len(), self.describe_added_request()) {
             (0, _) => "Before step 1".to_owned(),
             (step, Some(question)) => format!("After step {step}, asked {question}"),
             (step, None) => format!("In step {step}"),
@@ -106,9 +106,9 @@ impl Failure {
     }
 
     /// Describes the request that got a wrong reply, if the case added it and so the trace does not show it.
-    fn question(&self) -> Option<String> {
+    fn describe_added_request(&self) -> Option<String> {
         let questions = &self.stop.context.questions;
-        let missing = json!(self.sides()[0].first());
+        let missing = json!(self.missing_and_unexpected()[0].first());
         let wrong = questions
             .iter()
             .find(|question| json!(question)["id"] == missing["id"]);
@@ -131,14 +131,14 @@ impl Failure {
 
     /// Additional notes for the reader of the report.
     fn remarks(&self) -> impl Iterator<Item = &'static str> {
-        let differs = self.rule().map(|_| NEED_NOT_BE_UNSAFE);
+        let differs = self.rule().map(|_| MAY_BE_SAFE_NOTE);
         differs
             .into_iter()
-            .chain((self.keys == Keys::Several).then_some(SPREAD))
+            .chain((self.keys == Keys::Several).then_some(SEVERAL_KEYS_NOTE))
     }
 
     /// The missing outputs and the unexpected ones.
-    fn sides(&self) -> [&[Output]; 2] {
+    fn missing_and_unexpected(&self) -> [&[Output]; 2] {
         match &self.stop.cause {
             Cause::Differs(difference) => {
                 [&difference.missing, &difference.unexpected].map(|side| &side[..side.len().min(OUTPUTS_MAX)])
@@ -147,8 +147,8 @@ impl Failure {
         }
     }
 
-    fn sides_as_text(&self, separator: &str) -> [String; 2] {
-        self.sides().map(|side| match side {
+    fn describe_missing_and_unexpected(&self, separator: &str) -> [String; 2] {
+        self.missing_and_unexpected().map(|side| match side {
             [] => "no such output".to_owned(),
             _ => Vec::from_iter(side.iter().map(|output| printable(&json(output)))).join(separator),
         })
@@ -156,7 +156,7 @@ impl Failure {
 
     /// The whole failure as JSON.
     pub fn json(&self) -> Value {
-        let [expected, came] = self.sides();
+        let [expected, came] = self.missing_and_unexpected();
         json!({
             "summary": self.summary(),
             "node": self.node,
@@ -184,9 +184,10 @@ impl Failure {
             joined(self.remarks(), " ")
         );
         // Add spaces, so that a browser can wrap the lines.
-        let sides = self
-            .rule()
-            .map(|_| self.sides_as_text("\n").map(|side| side.replace(",\"", ", \"")));
+        let sides = self.rule().map(|_| {
+            self.describe_missing_and_unexpected("\n")
+                .map(|side| side.replace(",\"", ", \""))
+        });
         // The Explorer reads this comment.
         let mut difference = format!("here they diverge: {}", self.summary());
         if let Some([model, node]) = &sides {
@@ -219,7 +220,7 @@ impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{}", self.summary())?;
         if let Some(Rule { section, text }) = self.rule() {
-            let [expected, came] = self.sides_as_text("\n            ");
+            let [expected, came] = self.describe_missing_and_unexpected("\n            ");
             writeln!(
                 f,
                 "  expected  {expected}\n  came      {came}\n  rule      {text}\n            {section}"

@@ -3,10 +3,10 @@
 
 use crate::lines::{Entry, Envelope, Event, Message, Output, Put, Request};
 
-const SEVERAL: [&str; 3] = ["k0", "k1", "k2"];
+const SEVERAL_KEYS: [&str; 3] = ["k0", "k1", "k2"];
 
 /// The note in the report of a failure whose case uses [`Keys::Several`].
-pub const SPREAD: &str =
+pub const SEVERAL_KEYS_NOTE: &str =
     "The steps call every key `k`. In the lines, the value vN has the key k0, k1 or k2: N modulo 3.";
 
 #[derive(Clone, Copy, PartialEq)]
@@ -21,7 +21,7 @@ impl Keys {
     pub fn all(self, model: &str) -> Vec<&str> {
         match self {
             Keys::One => vec![model],
-            Keys::Several => SEVERAL.into(),
+            Keys::Several => SEVERAL_KEYS.into(),
         }
     }
 
@@ -30,7 +30,7 @@ impl Keys {
             .strip_prefix('v')
             .and_then(|number| number.parse::<usize>().ok());
         if let (Keys::Several, Some(number)) = (self, number) {
-            *key = SEVERAL[number % SEVERAL.len()].to_owned();
+            *key = SEVERAL_KEYS[number % SEVERAL_KEYS.len()].to_owned();
         }
     }
 

@@ -6,7 +6,7 @@ use serde_json::Value;
 const CHARACTERS_MAX: usize = 700;
 
 /// The line as text, and as the JSON object that it must be.
-pub fn object(line: &[u8]) -> Result<(&str, Value), String> {
+pub fn parse_object(line: &[u8]) -> Result<(&str, Value), String> {
     let line = str::from_utf8(line).map_err(|_| "it is not UTF-8")?.trim();
     if !line.starts_with('{') {
         return Err("it is no JSON object".into());
@@ -25,10 +25,10 @@ pub fn check_seq(of_answer: usize, of_input: usize) -> Result<(), String> {
 
 /// Replaces `1.0` by `1` throughout `value`. JSON Schema treats both as integers, and some languages have
 /// only one type of number.
-pub fn whole_numbers(value: &mut Value) {
+pub fn normalize_integers(value: &mut Value) {
     match value {
-        Value::Array(items) => items.iter_mut().for_each(whole_numbers),
-        Value::Object(fields) => fields.values_mut().for_each(whole_numbers),
+        Value::Array(items) => items.iter_mut().for_each(normalize_integers),
+        Value::Object(fields) => fields.values_mut().for_each(normalize_integers),
         Value::Number(number) if number.is_f64() => {
             let is_whole = |float: &f64| float.fract() == 0.0 && (0.0..u64::MAX as f64).contains(float);
             if let Some(whole) = number.as_f64().filter(is_whole) {
@@ -41,22 +41,22 @@ pub fn whole_numbers(value: &mut Value) {
 
 /// The text of the value of `key` in a valid JSON object. Parsed and printed again, a value would lose the
 /// order of its keys and the digits of long numbers.
-pub fn field<'a>(object: &'a str, key: &str) -> Option<&'a str> {
+pub fn field_text<'a>(object: &'a str, key: &str) -> Option<&'a str> {
     let is_key = |text: &str| text.parse::<Value>().is_ok_and(|name| name == key);
-    let parts = parts(object);
+    let parts = top_level_parts(object);
     let (members, _) = parts.as_chunks();
     let [_, value] = members.iter().rfind(|[name, _]| is_key(name))?;
     Some(value)
 }
 
 /// The texts of the elements of the list `key` in a valid JSON object.
-pub fn elements<'a>(object: &'a str, key: &str) -> Vec<&'a str> {
-    let list = field(object, key).filter(|list| list.starts_with('['));
-    list.map(parts).unwrap_or_default()
+pub fn element_texts<'a>(object: &'a str, key: &str) -> Vec<&'a str> {
+    let list = field_text(object, key).filter(|list| list.starts_with('['));
+    list.map(top_level_parts).unwrap_or_default()
 }
 
 /// The elements of a valid JSON array, or the keys and values of an object.
-pub fn parts(text: &str) -> Vec<&str> {
+pub fn top_level_parts(text: &str) -> Vec<&str> {
     let bytes = text.as_bytes();
     let mut parts = Vec::new();
     let mut first = 1;
@@ -84,11 +84,11 @@ pub fn parts(text: &str) -> Vec<&str> {
 
 /// Truncates a node's text, and replaces the characters that would control a terminal or break XML.
 pub fn printable(text: &str) -> String {
-    cut(text, CHARACTERS_MAX)
+    printable_prefix(text, CHARACTERS_MAX)
 }
 
 /// Like [`printable`], but keeps at most `characters_max` characters.
-pub fn cut(text: &str, characters_max: usize) -> String {
+pub fn printable_prefix(text: &str, characters_max: usize) -> String {
     let mut characters = text.chars().map(|character| match character {
         '\0'..='\x1f' | '\x7f'..='\u{9f}' | '\u{fffe}' | '\u{ffff}' => ' ',
         other => other,
@@ -116,16 +116,16 @@ mod tests {
             "{{\"x\":\"records\", \"rec\\u006frds\" :\t[ {} ],\"seq\":3,\"y\":[1]}}",
             records.join(" , ")
         );
-        assert_eq!(elements(&line, "records"), records);
+        assert_eq!(element_texts(&line, "records"), records);
         for line in [r#"{"records":null}"#, r#"{"records":[ ]}"#, "{}"] {
-            assert!(elements(line, "records").is_empty(), "{line}");
+            assert!(element_texts(line, "records").is_empty(), "{line}");
         }
     }
 
     #[test]
     fn only_whole_numbers_become_integers() {
         let mut value = json!({"a": [1.0, 1.5, -1.0, 1e30, -0.0, u64::MAX - 1], "b": 2e1});
-        whole_numbers(&mut value);
+        normalize_integers(&mut value);
         assert_eq!(
             value,
             json!({"a": [1, 1.5, -1.0, 1e30, 0, u64::MAX - 1], "b": 20})

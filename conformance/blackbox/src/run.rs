@@ -160,10 +160,10 @@ impl Run<'_> {
 
 /// The answer, and the text of its records.
 fn parse(line: &[u8], seq: usize) -> Result<(Answer, Vec<String>), String> {
-    let (line, mut object) = printed::object(line)?;
-    printed::whole_numbers(&mut object);
+    let (line, mut object) = printed::parse_object(line)?;
+    printed::normalize_integers(&mut object);
     let answer: Answer = serde_json::from_value(object).map_err(|error| error.to_string())?;
     printed::check_seq(answer.seq, seq)?;
-    let records = printed::elements(line, "records");
+    let records = printed::element_texts(line, "records");
     Ok((answer, records.into_iter().map(str::to_owned).collect()))
 }

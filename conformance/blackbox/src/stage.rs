@@ -38,14 +38,15 @@ pub(crate) enum Paths {
 
 /// The bounds that every scope gets. A search normally skips the messages that the protocol ignores, but a
 /// faulty node may not ignore them. A node has no disk besides its records, so a crash loses its store.
-const OF_EVERY_SCOPE: &str = "drop_dead_messages=false,skip_no_op_deliveries=false,stores=[lost]";
+const COMMON_BOUNDS: &str = "drop_dead_messages=false,skip_no_op_deliveries=false,stores=[lost]";
 
 /// The default bounds of a scope for random walks.
-const OF_WALKS: &str = "writes=6,batches=[1,2,3],levels=[leader,quorum,all],window=2,crashes=3,heartbeats=6";
+const WALK_BOUNDS: &str =
+    "writes=6,batches=[1,2,3],levels=[leader,quorum,all],window=2,crashes=3,heartbeats=6";
 
 /// The additional bounds for long walks. Epochs and indexes reach two digits, and a replica leads more than
 /// once.
-const OF_LONG_WALKS: &str = "epochs=16,writes=8,crashes=6,heartbeats=30";
+const LONG_WALK_BOUNDS: &str = "epochs=16,writes=8,crashes=6,heartbeats=30";
 
 impl Stage {
     /// All stages, in the order in which a node passes them.
@@ -116,10 +117,10 @@ impl Stage {
         self.bounds().iter().map(|&(paths, bounds)| {
             let [of_walks, of_long_walks] = match paths {
                 Paths::EveryEdge => ["", ""],
-                Paths::Walks(_) => [OF_WALKS, ""],
-                Paths::LongWalks(_) => [OF_WALKS, OF_LONG_WALKS],
+                Paths::Walks(_) => [WALK_BOUNDS, ""],
+                Paths::LongWalks(_) => [WALK_BOUNDS, LONG_WALK_BOUNDS],
             };
-            let scope = [OF_EVERY_SCOPE, of_walks, of_long_walks, bounds]
+            let scope = [COMMON_BOUNDS, of_walks, of_long_walks, bounds]
                 .into_iter()
                 .try_fold(Scope::BASE, scopes::with);
             (paths, scope.expect("the bounds go together"))
@@ -138,7 +139,7 @@ impl Stage {
     }
 
     /// The kinds of outputs that this stage compares.
-    pub(crate) fn compared(self) -> &'static [&'static str] {
+    pub(crate) fn compared_output_kinds(self) -> &'static [&'static str] {
         const KINDS: &[&str] = &[
             "append",
             "rejected",

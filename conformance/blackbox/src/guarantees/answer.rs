@@ -4,7 +4,7 @@
 use super::offers::{Offers, REPLICAS_MAX};
 use super::payload::Payload;
 use crate::lines::EntryId;
-use crate::printed::{self, elements, field};
+use crate::printed::{self, element_texts, field_text};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -65,20 +65,21 @@ impl Answer {
     /// Parses `line` as the answer to the input `seq`, or says why it is invalid. The order of the messages
     /// to one receiver is kept only if the links `keep_order`.
     pub fn parse(line: &[u8], seq: usize, keep_order: bool) -> Result<Answer, String> {
-        let (line, mut object) = printed::object(line)?;
-        printed::check_seq(take(&mut object, "seq")?.ok_or("it has no `seq`")?, seq)?;
-        let records = with_texts(line, &object, "records")?;
+        let (line, mut object) = printed::parse_object(line)?;
+        printed::check_seq(take_field(&mut object, "seq")?.ok_or("it has no `seq`")?, seq)?;
+        let records = elements_with_text(line, &object, "records")?;
         let records = Vec::from_iter(records.map(|(text, record)| Payload::new(text, record)));
-        let messages = with_texts(line, &object, "messages")?.map(|(text, value)| envelope(text, value));
+        let messages =
+            elements_with_text(line, &object, "messages")?.map(|(text, value)| parse_envelope(text, value));
         let mut messages = messages.collect::<Result<Vec<_>, _>>()?;
         messages.sort_by_key(|(to, message)| (*to, if keep_order { 0 } else { message.digest }));
-        let mut replies: Vec<Reply> = take(&mut object, "replies")?.unwrap_or_default();
+        let mut replies: Vec<Reply> = take_field(&mut object, "replies")?.unwrap_or_default();
         replies.iter().try_for_each(Reply::check)?;
         replies.sort_by_key(|reply| reply.id);
-        let offers: Option<Offers> = take(&mut object, "offers")?;
+        let offers: Option<Offers> = take_field(&mut object, "offers")?;
         offers.iter().try_for_each(Offers::check)?;
         let mut names = |key| {
-            let mut names: Vec<String> = take(&mut object, key)?.unwrap_or_default();
+            let mut names: Vec<String> = take_field(&mut object, key)?.unwrap_or_default();
             names.sort();
             Ok::<_, String>(names)
         };
@@ -88,10 +89,10 @@ impl Answer {
             replies,
             stop_timers: names("stop_timers")?,
             start_timers: names("start_timers")?,
-            timer: take(&mut object, "timer")?,
-            leads: take(&mut object, "leads")?,
+            timer: take_field(&mut object, "timer")?,
+            leads: take_field(&mut object, "leads")?,
             // A node that offers no membership changes may use this key for something else.
-            members: take(&mut object, "members").unwrap_or_default(),
+            members: take_field(&mut object, "members").unwrap_or_default(),
             offers,
         })
     }
@@ -113,16 +114,16 @@ impl Reply {
 }
 
 /// Takes the value of `key` out of `object` and parses it. Null counts as a missing key.
-fn take<T: DeserializeOwned>(object: &mut Value, key: &str) -> Result<Option<T>, String> {
+fn take_field<T: DeserializeOwned>(object: &mut Value, key: &str) -> Result<Option<T>, String> {
     let Some(mut value) = object.get_mut(key).map(Value::take) else {
         return Ok(None);
     };
-    printed::whole_numbers(&mut value);
+    printed::normalize_integers(&mut value);
     serde_json::from_value(value).map_err(|error| format!("in `{key}`, {error}"))
 }
 
 /// The elements of the list `key`, each with its text in `line`.
-fn with_texts<'a>(
+fn elements_with_text<'a>(
     line: &'a str,
     object: &'a Value,
     key: &str,
@@ -135,14 +136,14 @@ fn with_texts<'a>(
     let texts = if values.is_empty() {
         Vec::new()
     } else {
-        elements(line, key)
+        element_texts(line, key)
     };
     Ok(texts.into_iter().zip(values))
 }
 
-fn envelope(text: &str, value: &Value) -> Result<(u8, Arc<Payload>), String> {
+fn parse_envelope(text: &str, value: &Value) -> Result<(u8, Arc<Payload>), String> {
     let to = (0..REPLICAS_MAX as u8).find(|id| value["to"].as_f64() == Some(f64::from(*id)));
     let to = to.ok_or("the `to` of a message must be the id of a replica")?;
-    let message = field(text, "message").ok_or("an element of `messages` has no `message`")?;
+    let message = field_text(text, "message").ok_or("an element of `messages` has no `message`")?;
     Ok((to, Arc::new(Payload::new(message, &value["message"]))))
 }

@@ -13,7 +13,7 @@ use std::cmp::Reverse;
 impl World {
     /// Returns `action` if it is possible, or else the most similar possible step, if any. A step can become
     /// impossible because earlier steps were removed, or because the program has changed.
-    pub fn closest(&self, action: &Action) -> Option<Action> {
+    pub fn closest_possible_step(&self, action: &Action) -> Option<Action> {
         let offers = &self.setup.offers;
         let Some(replica) = self.replicas.get(usize::from(action.node())) else {
             let next = Action::Join {
@@ -65,7 +65,7 @@ impl World {
         else {
             return None;
         };
-        if let Some(place) = self.place_of(action) {
+        if let Some(place) = self.message_index(action) {
             return Some(self.network[place].delivery());
         }
         let on_link = self
@@ -88,8 +88,8 @@ impl World {
         closest.map(|(_, letter)| letter.delivery())
     }
 
-    /// Takes the [closest](World::closest) step to each of `actions`, if there is one, and adds it to
-    /// `taken`.
+    /// Takes the [closest](World::closest_possible_step) step to each of `actions`, if there is one, and adds
+    /// it to `taken`.
     pub fn take_closest(
         &mut self,
         nodes: &mut Nodes,
@@ -97,7 +97,7 @@ impl World {
         taken: &mut Vec<Action>,
     ) -> Result<(), Violation> {
         for action in actions {
-            if let Some(action) = self.closest(action) {
+            if let Some(action) = self.closest_possible_step(action) {
                 taken.push(action.clone());
                 self.take(nodes, &action)?;
             }

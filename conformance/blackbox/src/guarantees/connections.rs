@@ -5,7 +5,7 @@
 
 use super::action::Action;
 use super::offers::{Links, REPLICAS_MAX};
-use super::world::{Letter, World};
+use super::world::{InFlightMessage, World};
 
 /// The number of a connection, and of a message on it.
 #[derive(Clone, Copy, Default, PartialEq)]
@@ -40,12 +40,12 @@ impl Connections {
         position
     }
 
-    pub fn receive(&mut self, letter: &Letter) {
+    pub fn receive(&mut self, letter: &InFlightMessage) {
         self.socket_mut(letter.to, letter.from).expects.message += 1;
     }
 
     /// Makes `node` drop its connection to `peer`. It accepts the one that the peer has opened, or opens one.
-    pub fn renew(&mut self, node: u8, peer: u8) {
+    pub fn reconnect(&mut self, node: u8, peer: u8) {
         let next = self.socket(node, peer).sends.connection + 1;
         let first = Position {
             connection: next.max(self.socket(peer, node).sends.connection),
@@ -64,14 +64,14 @@ impl World {
         self.setup.offers.links == Links::Connections && node != peer && self.nodes().contains(&peer)
     }
 
-    pub fn can_arrive(&self, letter: &Letter) -> bool {
-        let Letter { from, to, .. } = *letter;
+    pub fn can_arrive(&self, letter: &InFlightMessage) -> bool {
+        let InFlightMessage { from, to, .. } = *letter;
         !self.has_connection(to, from) || letter.position == self.connections.socket(to, from).expects
     }
 
     /// Whether `letter` was sent on a connection that its receiver has not accepted yet.
-    pub fn is_early(&self, letter: &Letter) -> bool {
-        let Letter { from, to, .. } = *letter;
+    pub fn is_on_unaccepted_connection(&self, letter: &InFlightMessage) -> bool {
+        let InFlightMessage { from, to, .. } = *letter;
         let expected = self.connections.socket(to, from).expects;
         self.has_connection(to, from) && letter.position.connection > expected.connection
     }
@@ -82,7 +82,7 @@ impl World {
         let is_broken = |&(node, peer): &(u8, u8)| {
             let expected = self.connections.socket(node, peer).expects;
             let next = self.connections.socket(peer, node).sends;
-            let is_expected = |letter: &Letter| {
+            let is_expected = |letter: &InFlightMessage| {
                 letter.from == peer && letter.to == node && letter.position == expected && !letter.is_aside
             };
             self.has_connection(node, peer)

@@ -9,11 +9,11 @@ use super::nodes::Nodes;
 use super::offers::{Offers, Reads};
 use super::path::Path;
 use super::recovery::Fault;
-use super::story::{Story, sentence};
+use super::story::{Story, describe_violation};
 use super::violation::{Guarantee, Kind};
 use super::world::ask_for_offers;
 use crate::lines::Level;
-use crate::printed::cut;
+use crate::printed::printable_prefix;
 use crate::process::Program;
 use anyhow::{Context, anyhow};
 use katakv_model_actors::world::digest::digest;
@@ -38,7 +38,7 @@ pub enum Move {
 }
 
 /// A path that the Explorer has taken.
-struct Visited {
+struct VisitedPath {
     story: Story,
     path: Path,
     /// How many steps of the finding this path has followed. `None` once it has left the finding.
@@ -54,7 +54,7 @@ pub struct YourNode {
     /// A digest of the finding, which distinguishes its URLs from those of other findings.
     name: u64,
     nodes: Mutex<Nodes>,
-    visited: Mutex<Vec<Visited>>,
+    visited: Mutex<Vec<VisitedPath>>,
 }
 
 impl Finding {
@@ -77,7 +77,7 @@ pub fn explore(
 
 fn serve(model: YourNode, port: u16, ready: impl FnOnce(&str)) -> anyhow::Result<()> {
     let steps = joined(model.choices().context("the steps cannot be taken again")?, "/");
-    let address = format!("#/steps/{steps}?{}", model.query());
+    let address = format!("#/steps/{steps}?{}", model.url_query());
     let server = Server {
         port,
         states_max: STATES_MAX,
@@ -97,19 +97,21 @@ impl YourNode {
             ..path.clone()
         };
         let replayed = steps.replay(&mut nodes, &offers, 0.0);
-        let lasting = path.lasting.filter(|fault| fault.may_last(&replayed.world));
+        let lasting = path
+            .lasting
+            .filter(|fault| fault.allows_progress(&replayed.world));
         let recovery = path
             .recovery
             .filter(|_| replayed.violation.is_none())
             .map(|level| Move::EndFaults(level, lasting));
-        let start = Visited {
+        let start = VisitedPath {
             story: Story::begin(&mut nodes, &offers, path),
             path: steps.with_steps(Vec::new()),
             followed: Some(0),
             next: Vec::new(),
         };
         Ok(YourNode {
-            limits: path.limits_in_words(),
+            limits: path.describe_limits(),
             offers,
             name: digest(&path.to_text("")),
             found: replayed
@@ -136,11 +138,11 @@ impl YourNode {
         Some(choices)
     }
 
-    fn query(&self) -> String {
+    fn url_query(&self) -> String {
         format!("scope=finding-{:x}", self.name)
     }
 
-    fn visited(&self) -> MutexGuard<'_, Vec<Visited>> {
+    fn visited(&self) -> MutexGuard<'_, Vec<VisitedPath>> {
         self.visited.lock().expect("no thread has panicked")
     }
 
@@ -152,7 +154,7 @@ impl YourNode {
             .map(|violation| violation.kind)
     }
 
-    fn keeps<const GUARANTEE: usize>(&self, state: &usize) -> bool {
+    fn keeps_guarantee<const GUARANTEE: usize>(&self, state: &usize) -> bool {
         self.violation(*state) != Some(Kind::Breaks(Guarantee::ALL[GUARANTEE]))
     }
 
@@ -171,7 +173,7 @@ impl YourNode {
                 .filter(|letter| world.can_arrive(letter))
                 .map(|letter| letter.delivery()),
         );
-        steps.extend(world.closest(&Action::Join {
+        steps.extend(world.closest_possible_step(&Action::Join {
             node: world.nodes().end,
         }));
         for node in world.nodes() {
@@ -182,8 +184,8 @@ impl YourNode {
                 .unwrap_or_else(|| world.nodes().collect());
             for peer in world.nodes() {
                 let members = &own ^ &[peer].into();
-                steps.extend(world.closest(&Action::Members { node, members }));
-                steps.extend(world.closest(&Action::Disconnect { node, peer }));
+                steps.extend(world.closest_possible_step(&Action::Members { node, members }));
+                steps.extend(world.closest_possible_step(&Action::Disconnect { node, peer }));
             }
             steps.extend((replica.unsynced() > 0).then_some(Action::Sync { node, answers: 1 }));
             steps.extend(world.timeouts(node));
@@ -241,7 +243,7 @@ impl Model for YourNode {
         let followed = from
             .followed
             .filter(|followed| self.found.get(*followed) == Some(&action));
-        let mut next = Visited {
+        let mut next = VisitedPath {
             story: from.story.clone(),
             path: from.path.clone(),
             followed: followed.map(|followed| followed + 1),
@@ -267,9 +269,9 @@ impl Model for YourNode {
 
     fn format_action(&self, action: &Move) -> String {
         match action {
-            Move::Step(step) => cut(&step.to_string(), CHARACTERS_MAX),
+            Move::Step(step) => printable_prefix(&step.to_string(), CHARACTERS_MAX),
             Move::EndFaults(level, lasting) => {
-                let except = Fault::exception(*lasting);
+                let except = Fault::exception_clause(*lasting);
                 format!(
                     "the faults end{except}, and clients write at level {}",
                     level.name()
@@ -281,18 +283,18 @@ impl Model for YourNode {
     fn properties(&self) -> Vec<Property<Self>> {
         // Stateright takes functions, not closures.
         let conditions: [fn(&Self, &usize) -> bool; Guarantee::ALL.len()] = [
-            Self::keeps::<0>,
-            Self::keeps::<1>,
-            Self::keeps::<2>,
-            Self::keeps::<3>,
-            Self::keeps::<4>,
-            Self::keeps::<5>,
+            Self::keeps_guarantee::<0>,
+            Self::keeps_guarantee::<1>,
+            Self::keeps_guarantee::<2>,
+            Self::keeps_guarantee::<3>,
+            Self::keeps_guarantee::<4>,
+            Self::keeps_guarantee::<5>,
         ];
         let guarantees = Guarantee::ALL.into_iter().zip(conditions);
         let answers =
             |model: &Self, state: &usize| matches!(model.violation(*state), None | Some(Kind::Breaks(_)));
         guarantees
-            .filter(|(guarantee, _)| self.offers.lists(*guarantee))
+            .filter(|(guarantee, _)| self.offers.reports_guarantee(*guarantee))
             .map(|(guarantee, keeps)| Property::always(guarantee.name(), keeps))
             .chain([Property::always("the node answers", answers)])
             .collect()
@@ -304,8 +306,8 @@ impl Model for YourNode {
             Move::Step(step) => step.to_string(),
             Move::EndFaults(..) => String::new(),
         }));
-        let Visited { story, path, .. } = &self.visited()[*path.last_state()];
-        let violation = story.violation.as_ref().map(sentence);
+        let VisitedPath { story, path, .. } = &self.visited()[*path.last_state()];
+        let violation = story.violation.as_ref().map(describe_violation);
         let view = View {
             title: TITLE,
             about: "each step is taken by its processes.",
@@ -319,6 +321,6 @@ impl Model for YourNode {
             replay: "katakv-conformance test --replay path.json -- COMMAND",
             next: &next,
         };
-        Some(view.of_opaque(&story.drawn(TITLE, ""), violation.as_deref()))
+        Some(view.of_opaque(&story.diagram_steps(TITLE, ""), violation.as_deref()))
     }
 }

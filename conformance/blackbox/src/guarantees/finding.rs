@@ -10,7 +10,7 @@ use super::path::{Path, Replays};
 use super::plan::Plan;
 use super::recovery::{SHORT_TIME_LIMIT, TIME_LIMIT};
 use super::shrink::shrink;
-use super::story::{Story, sentence};
+use super::story::{Story, describe_violation};
 use super::violation::{Guarantee, Kind, Violation};
 use crate::printed::printable;
 use anyhow::Context;
@@ -25,13 +25,13 @@ const INPUTS_MAX: usize = 4;
 /// How often a path is replayed if the node is not deterministic.
 pub const REPLAYS: usize = 10;
 
-const NOT_DETERMINISTIC: &str = "\
+const NONDETERMINISM_NOTE: &str = "\
 The same inputs since `start` must give the same answers, in any process. Look for a clock, for random numbers
 that do not come from the `seed` of `start`, for the order of a hash table, for threads, and for state that
 outlives `start`. If you cannot avoid those, add \"deterministic\": false to the node's offers, or pass
 --offer deterministic=false. The search then drops the walks that diverge.";
 
-const ONLY_SLOW: &str =
+const MAY_BE_SLOW_NOTE: &str =
     "Later processes have taken the same steps in time, so the machine may have been busy. Raise --timeout.";
 
 /// The file name, without extension, of the finding with the index `place`.
@@ -153,7 +153,7 @@ impl Finding {
                 finding.violation = violation;
                 finding.path = replayed.taken;
             }
-            nodes.tidy();
+            nodes.clear_cache_if_full();
         }
         nodes.budget.progress.clear();
         finding.path.replays = Some(finding.replays);
@@ -186,7 +186,7 @@ impl Finding {
     pub(super) fn json(&self) -> Value {
         json!({
             "kind": self.violation.kind.name(),
-            "summary": sentence(&self.violation),
+            "summary": describe_violation(&self.violation),
             "steps": self.path.steps.len(),
             "steps_before_shrinking": self.walked,
             "reproducible": self.is_reproducible(),
@@ -205,13 +205,13 @@ impl Finding {
         stem: &str,
         replayed: Option<&std::path::Path>,
     ) -> anyhow::Result<[Option<PathBuf>; 4]> {
-        let summary = sentence(&self.violation);
-        let about = format!("{summary} {}", self.path.limits_in_words());
+        let summary = describe_violation(&self.violation);
+        let about = format!("{summary} {}", self.path.describe_limits());
         let inputs = &self.violation.inputs;
         let drawn = self
             .story
             .as_ref()
-            .map(|story| story.drawn(&self.title(), &about));
+            .map(|story| story.diagram_steps(&self.title(), &about));
         let path = self.story.is_some().then(|| self.path.to_text(&summary));
         let stdin = (!inputs.is_empty()).then(|| inputs.join("\n") + "\n");
         let write = |extension: &str, text: Option<String>| {
@@ -245,7 +245,7 @@ impl fmt::Display for Finding {
             stderr,
             ..
         } = &self.violation;
-        writeln!(f, "{}", sentence(&self.violation))?;
+        writeln!(f, "{}", describe_violation(&self.violation))?;
         if self.story.is_some() {
             let Replays { repeated, tried } = self.replays;
             writeln!(
@@ -261,11 +261,11 @@ impl fmt::Display for Finding {
         }
         match &self.story {
             Some(story) if story.steps.len() > 1 => {
-                write!(f, "\n{}\n{}", self.path.limits_in_words(), story.lines())?
+                write!(f, "\n{}\n{}", self.path.describe_limits(), story.lines())?
             }
             Some(_) => {}
-            None if self.violation.kind == Kind::Hangs => writeln!(f, "{ONLY_SLOW}")?,
-            None => writeln!(f, "{NOT_DETERMINISTIC}")?,
+            None if self.violation.kind == Kind::Hangs => writeln!(f, "{MAY_BE_SLOW_NOTE}")?,
+            None => writeln!(f, "{NONDETERMINISM_NOTE}")?,
         }
         if !inputs.is_empty() {
             writeln!(

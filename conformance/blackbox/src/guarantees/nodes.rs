@@ -24,19 +24,19 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 /// Once the cached exchanges exceed this many bytes, they should be dropped.
-const KEPT_BYTES_MAX: usize = 32 << 20;
+const CACHE_BYTES_MAX: usize = 32 << 20;
 
 /// The most bytes that the processes may print on one path: 1 GiB.
 const PRINTED_BYTES_MAX: usize = 1 << 30;
 
 /// Replaces the index of a process's last exchange when its state matches no recorded exchange: either the
 /// process has answered differently than before, or `Nodes::forget` has dropped the exchanges.
-const NOWHERE: usize = usize::MAX;
+const UNKNOWN_EXCHANGE: usize = usize::MAX;
 
 /// Identifies an exchange by the index of the previous exchange and the digest of its own input.
-type Key = (Option<usize>, u64);
+type ExchangeKey = (Option<usize>, u64);
 
-fn key(previous: Option<usize>, input: &str) -> Key {
+fn exchange_key(previous: Option<usize>, input: &str) -> ExchangeKey {
     (previous, digest(&input))
 }
 
@@ -63,9 +63,9 @@ pub struct Nodes {
     /// The process of each replica, with the index of its last exchange.
     processes: [Option<(Process, usize)>; REPLICAS_MAX],
     exchanges: Vec<Arc<Exchange>>,
-    known: HashMap<Key, Arc<Exchange>>,
+    known: HashMap<ExchangeKey, Arc<Exchange>>,
     /// The answers of processes that have ended. New processes get these inputs again, and must agree.
-    former: HashMap<Key, Arc<Exchange>>,
+    former: HashMap<ExchangeKey, Arc<Exchange>>,
     bytes: usize,
     keeps_logs: bool,
     /// Whether the node is assumed to answer the same inputs in the same way. Only then are its answers
@@ -104,8 +104,12 @@ impl Nodes {
 
     /// Replicas that answer from the history of `violation`, without any process.
     pub fn playback(&self, violation: &Violation) -> Nodes {
-        let keyed =
-            |exchange: &Arc<Exchange>| (key(exchange.previous, &exchange.input), Arc::clone(exchange));
+        let keyed = |exchange: &Arc<Exchange>| {
+            (
+                exchange_key(exchange.previous, &exchange.input),
+                Arc::clone(exchange),
+            )
+        };
         Nodes {
             known: violation.history.iter().map(keyed).collect(),
             recorded_violation: Some(violation.clone()),
@@ -132,7 +136,7 @@ impl Nodes {
         let seq = previous.map_or(0, |previous| previous.seq + 1);
         let previous = previous.map(|previous| previous.place);
         let input = format!("{{\"seq\":{seq},{fields}}}");
-        let key = key(previous, &input);
+        let key = exchange_key(previous, &input);
         if let Some(exchange) = self.known.get(&key) {
             return Ok(Arc::clone(exchange));
         }
@@ -148,21 +152,26 @@ impl Nodes {
                 ));
                 // A nondeterministic node may answer differently before the retry reaches the slow input. In
                 // that case, report the original timeout.
-                self.ask_process(node, key, &input)
-                    .map_err(|again| if self.expects(&again) { violation } else { again })
+                self.ask_process(node, key, &input).map_err(|again| {
+                    if self.is_expected_divergence(&again) {
+                        violation
+                    } else {
+                        again
+                    }
+                })
             }
             answered => answered,
         }
     }
 
-    fn ask_process(&mut self, node: u8, key: Key, input: &str) -> Result<Arc<Exchange>, Violation> {
+    fn ask_process(&mut self, node: u8, key: ExchangeKey, input: &str) -> Result<Arc<Exchange>, Violation> {
         let (previous, _) = key;
         let (mut process, at) = self.process(node)?;
         if previous.is_none() || at != previous {
             process.begin_case();
             if let Err(violation) = self.restore(&mut process, node, previous) {
-                if self.expects(&violation) {
-                    self.processes[usize::from(node)] = Some((process, NOWHERE));
+                if self.is_expected_divergence(&violation) {
+                    self.processes[usize::from(node)] = Some((process, UNKNOWN_EXCHANGE));
                 }
                 return Err(violation);
             }
@@ -189,7 +198,7 @@ impl Nodes {
     /// so that no input follows an answer that differs.
     fn restore(&mut self, process: &mut Process, node: u8, last: Option<usize>) -> Result<(), Violation> {
         let batch_size = if self.is_deterministic { usize::MAX } else { 1 };
-        for batch in self.incarnation(last).chunks(batch_size) {
+        for batch in self.incarnation_exchanges(last).chunks(batch_size) {
             for exchange in batch {
                 process.send(&exchange.input);
             }
@@ -201,7 +210,7 @@ impl Nodes {
     }
 
     /// The violation for an answer that parses, but makes no sense at this point of the path.
-    pub fn refuse(&self, node: u8, exchange: &Exchange, why: String) -> Violation {
+    pub fn bad_answer_violation(&self, node: u8, exchange: &Exchange, why: String) -> Violation {
         if let Some(violation) = &self.recorded_violation {
             return violation.clone();
         }
@@ -211,20 +220,20 @@ impl Nodes {
     }
 
     /// Ends the processes. New processes answer from now on, and must answer as the former ones did.
-    pub fn renew(&mut self) {
+    pub fn replace_processes(&mut self) {
         self.finish();
         self.former.extend(self.known.drain());
     }
 
     /// Keeps the stderr of each exchange from now on. Replaces the processes, so that no exchange lacks it.
     pub fn keep_logs(&mut self) {
-        self.renew();
+        self.replace_processes();
         self.keeps_logs = true;
     }
 
     /// Drops the cached exchanges if they use much memory. No earlier exchange may be continued afterwards.
-    pub fn tidy(&mut self) {
-        if self.is_full() {
+    pub fn clear_cache_if_full(&mut self) {
+        if self.is_cache_full() {
             self.forget();
         }
     }
@@ -236,17 +245,17 @@ impl Nodes {
         self.former.clear();
         self.bytes = 0;
         for (_, at) in self.processes.iter_mut().flatten() {
-            *at = NOWHERE;
+            *at = UNKNOWN_EXCHANGE;
         }
     }
 
     /// Whether `violation` is only the divergence of a node that is known to be nondeterministic.
-    pub fn expects(&self, violation: &Violation) -> bool {
+    pub fn is_expected_divergence(&self, violation: &Violation) -> bool {
         violation.kind == Kind::NotDeterministic && !self.is_deterministic
     }
 
-    pub fn is_full(&self) -> bool {
-        self.bytes > KEPT_BYTES_MAX
+    pub fn is_cache_full(&self) -> bool {
+        self.bytes > CACHE_BYTES_MAX
     }
 
     /// Lets the processes exit cleanly.
@@ -273,7 +282,7 @@ impl Nodes {
     }
 
     /// The exchanges of one incarnation, from its `start` up to `last`.
-    fn incarnation(&self, last: Option<usize>) -> Vec<Arc<Exchange>> {
+    fn incarnation_exchanges(&self, last: Option<usize>) -> Vec<Arc<Exchange>> {
         let backwards = std::iter::successors(last, |place| self.exchanges[*place].previous);
         let mut life = Vec::from_iter(backwards.map(|place| Arc::clone(&self.exchanges[place])));
         life.reverse();
@@ -352,7 +361,7 @@ impl Nodes {
 
     fn inputs(&self, previous: Option<usize>, input: &str) -> Vec<String> {
         let earlier = self
-            .incarnation(previous)
+            .incarnation_exchanges(previous)
             .into_iter()
             .map(|exchange| exchange.input.clone());
         earlier.chain([input.to_owned()]).collect()

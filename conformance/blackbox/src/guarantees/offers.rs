@@ -147,7 +147,7 @@ impl Offers {
 
     /// Returns these offers with the user's overrides from `replaced`. A string such as `a,b` may stand for a
     /// list.
-    pub fn with(&self, replaced: &Map<String, Value>) -> Result<Offers, String> {
+    pub fn with_overrides(&self, replaced: &Map<String, Value>) -> Result<Offers, String> {
         let mut all = json!(self);
         let item = |word: &str| word.parse::<u8>().map_or_else(|_| json!(word), Value::from);
         for (name, value) in replaced {
@@ -168,7 +168,7 @@ impl Offers {
     }
 
     /// Pins the limit `name` to `value`, which must have the same type as one of the values offered for it.
-    pub fn fix_limit(&mut self, name: &str, value: &Value) -> Result<(), String> {
+    pub fn pin_limit(&mut self, name: &str, value: &Value) -> Result<(), String> {
         let known = self.all_limits();
         let Some(offered) = known.get(name) else {
             let names = printable(&joined(known.keys(), ", "));
@@ -206,7 +206,7 @@ impl Offers {
 
     /// Whether a verdict has a line for `guarantee`. All guarantees but one apply even to a node that
     /// declares nothing.
-    pub fn lists(&self, guarantee: Guarantee) -> bool {
+    pub fn reports_guarantee(&self, guarantee: Guarantee) -> bool {
         guarantee != Guarantee::Linearizable || self.reads == Reads::Linearizable
     }
 

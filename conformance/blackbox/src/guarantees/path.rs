@@ -18,7 +18,7 @@ use serde_json::{Map, Value};
 use std::sync::Arc;
 
 /// The version of the file format. Every later release can read this version.
-const FORMAT: u32 = 1;
+const FORMAT_VERSION: u32 = 1;
 
 /// The largest file that is read. The nodes print at most 1 GiB on one path.
 const FILE_BYTES_MAX: u64 = 1 << 30;
@@ -82,7 +82,7 @@ pub struct Replayed {
 impl Path {
     pub fn new(setup: &Setup, steps: Vec<Action>) -> Path {
         Path {
-            format: FORMAT,
+            format: FORMAT_VERSION,
             replicas: setup.replicas,
             limits: setup.limits.clone(),
             offers: setup.offers.replaced.clone(),
@@ -142,18 +142,18 @@ impl Path {
 
     /// Takes each step, or the closest one that is possible. A recovery has this `time_limit`.
     pub fn replay(&self, nodes: &mut Nodes, offers: &Offers, time_limit: f64) -> Replayed {
-        self.replay_by(nodes, offers, time_limit, World::closest)
+        self.replay_with_matcher(nodes, offers, time_limit, World::closest_possible_step)
     }
 
     /// Replays the path on a node that may have [renamed](Renaming) its messages, timers or actions.
     pub fn replay_renamed(&self, nodes: &mut Nodes, offers: &Offers, time_limit: f64) -> Replayed {
         let mut renaming = Renaming::default();
-        self.replay_by(nodes, offers, time_limit, |world, step| {
+        self.replay_with_matcher(nodes, offers, time_limit, |world, step| {
             renaming.closest(world, step)
         })
     }
 
-    fn replay_by(
+    fn replay_with_matcher(
         &self,
         nodes: &mut Nodes,
         offers: &Offers,
@@ -174,7 +174,7 @@ impl Path {
             let text = || printable(&format!("{number}. {step}"));
             if action.as_ref() == Some(step) {
                 unchanged += 1;
-            } else if self.is_replaced(step, &world) {
+            } else if self.may_be_renamed(step, &world) {
                 replaced.push((step, text()));
             }
             match action {
@@ -208,7 +208,7 @@ impl Path {
 
     /// Whether the message or timer of `step` may have been renamed: its link carries a form of message that
     /// this path never names, or the node does not offer its timer.
-    fn is_replaced(&self, step: &Action, world: &World) -> bool {
+    fn may_be_renamed(&self, step: &Action, world: &World) -> bool {
         match step {
             Action::Deliver { from, to, .. } => {
                 let is_same_form =
@@ -227,7 +227,7 @@ impl Path {
         }
     }
 
-    pub fn limits_in_words(&self) -> String {
+    pub fn describe_limits(&self) -> String {
         let limits = self.limits.iter().map(|(name, value)| format!("{name}={value}"));
         printable(&format!("The limits: {}.", joined(limits, ", ")))
     }
@@ -275,8 +275,8 @@ impl Path {
         let header: Header = serde_json::from_str(text)?;
         let format = header.format;
         ensure!(
-            format == FORMAT,
-            "it has format {format}, and this release reads format {FORMAT}"
+            format == FORMAT_VERSION,
+            "it has format {format}, and this release reads format {FORMAT_VERSION}"
         );
         let mut path: Path = serde_json::from_str(text)?;
         // A file without `unique_seeds` is either from an old release, which reused seeds, or written by

@@ -1,7 +1,7 @@
 //! A message or a record, which may be any JSON value. The suite forwards its text unchanged, and inspects it
 //! only to steer the search and to draw pictures.
 
-use crate::printed::{cut, parts};
+use crate::printed::{printable_prefix, top_level_parts};
 use katakv_model_actors::world::digest::digest;
 use katakv_model_ui::diagram::Caption;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -46,13 +46,13 @@ impl Payload {
     /// The caption for a picture. The label is the name of the payload's kind, or else the start of its text.
     /// The text is shown without quotes.
     pub fn caption(&self) -> Caption {
-        let text = cut(&unquoted(&self.text), TEXT_CHARACTERS_MAX);
+        let text = printable_prefix(&unquoted(&self.text), TEXT_CHARACTERS_MAX);
         let label = match kind_name(&self.value()) {
             Some(Value::String(name)) => name.clone(),
             _ => text.clone(),
         };
         Caption {
-            label: cut(&label, LABEL_CHARACTERS_MAX),
+            label: printable_prefix(&label, LABEL_CHARACTERS_MAX),
             text,
         }
     }
@@ -115,7 +115,7 @@ fn kind_name(value: &Value) -> Option<&Value> {
 
 /// Formats valid JSON for people, as in `{type: vote, epoch: 1}`. The keys keep the node's order.
 fn unquoted(text: &str) -> String {
-    let inner = || Vec::from_iter(parts(text).into_iter().map(unquoted));
+    let inner = || Vec::from_iter(top_level_parts(text).into_iter().map(unquoted));
     match text.as_bytes()[0] {
         b'{' => {
             let fields = Vec::from_iter(inner().chunks(2).map(|pair| pair.join(": ")));

@@ -3,7 +3,7 @@
 use super::finding::Finding;
 use super::offers::{Offers, Setup};
 use super::path::Path;
-use super::search::{Raised, Search};
+use super::search::{PathWithViolation, Search};
 use super::verdict::Verdict;
 use super::violation::{Guarantee, Kind};
 use super::world::ask_for_offers;
@@ -67,7 +67,7 @@ impl Plan {
         &'a self,
         program: &Program,
         replaced: &Map<String, Value>,
-        run: impl FnOnce(&mut Search<'a>, &Offers) -> Result<(), Raised>,
+        run: impl FnOnce(&mut Search<'a>, &Offers) -> Result<(), PathWithViolation>,
     ) -> anyhow::Result<Verdict> {
         let mut search = Search::new(self, program);
         let mut offers = Offers::default();
@@ -75,7 +75,7 @@ impl Plan {
             Ok(declared) => {
                 offers = declared;
                 for (name, value) in &self.limits {
-                    offers.fix_limit(name, value).map_err(UsageError)?;
+                    offers.pin_limit(name, value).map_err(UsageError)?;
                 }
                 if !offers.deterministic {
                     search.nodes.expect_nondeterminism();

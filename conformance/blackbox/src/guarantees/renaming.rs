@@ -24,13 +24,13 @@ impl Renaming {
     /// The possible step that is most like the `saved` one, apart from its name.
     pub fn closest(&mut self, world: &World, saved: &Action) -> Option<Action> {
         let Some(old) = name(saved) else {
-            return world.closest(saved);
+            return world.closest_possible_step(saved);
         };
         let fits = |new: &Name| match self.0.get(&old) {
             Some(known) => known == new,
             None => !self.0.values().any(|taken| taken == new),
         };
-        let named = alike(world, saved)
+        let named = similar_steps(world, saved)
             .into_iter()
             .filter_map(|it| Some((name(&it)?, it)));
         let (new, step) = named
@@ -51,7 +51,7 @@ fn name(step: &Action) -> Option<Name> {
 }
 
 /// The possible steps of the same sort as `step`, on the same link or at the same replica.
-fn alike(world: &World, step: &Action) -> Vec<Action> {
+fn similar_steps(world: &World, step: &Action) -> Vec<Action> {
     let node = step.node();
     let Some(replica) = world.replicas.get(usize::from(node)) else {
         return Vec::new();

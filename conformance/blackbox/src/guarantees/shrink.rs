@@ -26,11 +26,11 @@ const RESTART_STEPS: usize = 200;
 const TRIES: usize = 8;
 
 /// Once the node has hung, an answer that takes longer counts as a hang.
-const HANG: Duration = Duration::from_millis(300);
+const HANG_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// The most consecutive steps that `leave_out_runs` removes at once. A round trip with its syncs has about
 /// this many.
-const RUN_MAX: usize = 6;
+const REMOVED_STEPS_MAX: usize = 6;
 
 struct Shrinker<'a> {
     nodes: &'a mut Nodes,
@@ -121,9 +121,9 @@ impl Shrinker<'_> {
 
     /// Replays `path`. If that ends in the same kind of violation again, returns the steps that were taken.
     fn shows(&mut self, path: &Path) -> Option<Path> {
-        self.nodes.tidy();
+        self.nodes.clear_cache_if_full();
         let has_hung = self.kind == Kind::Hangs || !self.nodes.budget.hung.is_zero();
-        self.nodes.hurry = Some(if has_hung { HANG } else { Duration::MAX });
+        self.nodes.hurry = Some(if has_hung { HANG_TIMEOUT } else { Duration::MAX });
         let replayed = path.replay(self.nodes, self.offers, self.time_limit);
         let kind = replayed.violation.map(|violation| violation.kind);
         self.charge(kind);
@@ -151,7 +151,7 @@ impl Shrinker<'_> {
     /// Tries to remove short runs of steps at every offset. `fewer_steps` tries only offsets that are
     /// multiples of the run's length.
     fn leave_out_runs(&mut self) {
-        for length in (2..=RUN_MAX).rev() {
+        for length in (2..=REMOVED_STEPS_MAX).rev() {
             let mut first = 0;
             while first + length <= self.best.steps.len() && !self.is_over() {
                 let mut steps = self.best.steps.clone();
@@ -166,7 +166,7 @@ impl Shrinker<'_> {
     fn simplify_steps(&mut self) {
         let mut place = 0;
         while place < self.best.steps.len() && !self.is_over() {
-            let mut plainer = plainer(&self.best.steps, place).into_iter();
+            let mut plainer = simpler_steps(&self.best.steps, place).into_iter();
             let is_simplified = plainer.any(|step| {
                 let mut steps = self.best.steps.clone();
                 steps[place] = step;
@@ -194,7 +194,7 @@ impl Shrinker<'_> {
 
 /// Simpler replacements for the step at `place`: one write fewer, a read of one key instead of all, or a
 /// crash that keeps no unsynced record.
-fn plainer(steps: &[Action], place: usize) -> Vec<Action> {
+fn simpler_steps(steps: &[Action], place: usize) -> Vec<Action> {
     let node = steps[place].node();
     match &steps[place] {
         Action::Put { writes, .. } if writes.len() > 1 => Vec::from_iter((0..writes.len()).map(|left_out| {

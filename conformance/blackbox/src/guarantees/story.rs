@@ -51,9 +51,9 @@ impl Story {
         let count = ["three", "four", "five"][usize::from(path.replicas - REPLICAS_MIN)];
         let start = OpaqueStep {
             description: format!("Start: {count} empty disks"),
-            sends: sends(&world, 0),
-            marks: world.nodes().flat_map(|node| logged(&world, node)).collect(),
-            ..state(&world, violation.as_ref())
+            sends: sent_messages(&world, 0),
+            marks: world.nodes().flat_map(|node| stderr_tail(&world, node)).collect(),
+            ..displayed_state(&world, violation.as_ref())
         };
         Story {
             world,
@@ -76,7 +76,11 @@ impl Story {
 
     /// Takes the possible step that is closest to `action`, unless a violation has ended the story.
     pub fn take(&mut self, nodes: &mut Nodes, action: &Action) {
-        let Some(action) = self.world.closest(action).filter(|_| self.violation.is_none()) else {
+        let Some(action) = self
+            .world
+            .closest_possible_step(action)
+            .filter(|_| self.violation.is_none())
+        else {
             return;
         };
         let before = self.world.clone();
@@ -95,7 +99,7 @@ impl Story {
         let mut steps = Vec::new();
         let violation = recover(&mut end, nodes, level, lasting, TIME_LIMIT, &mut steps).err();
         let last = self.steps.last_mut().expect("there is a start");
-        let except = Fault::exception(lasting);
+        let except = Fault::exception_clause(lasting);
         let mark = format!("The faults end here{except}. What is in flight is lost. Later messages arrive.");
         Arc::make_mut(last).marks.push(mark);
         self.world.network.clear();
@@ -106,14 +110,14 @@ impl Story {
             let untold = grouped(steps.len().saturating_sub(RECOVERY_STEPS_MAX));
             self.steps.push(Arc::new(OpaqueStep {
                 description: format!("{untold} more steps without a fault{except}"),
-                ..state(&end, violation.as_ref())
+                ..displayed_state(&end, violation.as_ref())
             }));
             self.world = end;
             self.violation = violation;
         }
     }
 
-    pub fn drawn(&self, title: &str, about: &str) -> TraceSteps {
+    pub fn diagram_steps(&self, title: &str, about: &str) -> TraceSteps {
         let steps = Vec::from_iter(self.steps.iter().map(Arc::as_ref));
         diagram::of_opaque(title, about, &ROWS, &steps)
     }
@@ -140,7 +144,7 @@ impl Story {
 }
 
 /// A violation as a sentence that stands alone.
-pub fn sentence(violation: &Violation) -> String {
+pub fn describe_violation(violation: &Violation) -> String {
     let why = printable(&violation.why);
     match violation.kind {
         Kind::Breaks(guarantee) => format!("The guarantee “{}” is broken. {why}.", guarantee.sentence()),
@@ -165,14 +169,14 @@ fn step(before: &World, action: &Action, after: &World, violation: Option<&Viola
     let mut asked = before.checker.clone();
     let label = match action {
         Action::Put { writes, .. } => {
-            asked.puts(node, after.steps, writes);
+            asked.issue_puts(node, after.steps, writes);
             Some(format!(
                 "put {}",
                 joined(writes.iter().map(|write| format!("v{}", write.id)), " ")
             ))
         }
         Action::Read { key, .. } => {
-            asked.gets(node, key.as_deref());
+            asked.issue_gets(node, key.as_deref());
             Some(format!("get {}", key.as_deref().unwrap_or("all")))
         }
         _ => None,
@@ -181,11 +185,13 @@ fn step(before: &World, action: &Action, after: &World, violation: Option<&Viola
     let replies = answer.iter().flat_map(|answer| &answer.replies);
     let members = new.members().filter(|members| old.members() != Some(members));
     let mut marks = Vec::from_iter(members.map(|members| format!("n{node} has the members {members:?}")));
-    marks.extend(answer.iter().flat_map(|_| logged(after, node)));
+    marks.extend(answer.iter().flat_map(|_| stderr_tail(after, node)));
     OpaqueStep {
         node: Some(NodeId(node)),
-        delivers: before.place_of(action).map(|place| before.network[place].number),
-        sends: sends(after, before.sent),
+        delivers: before
+            .message_index(action)
+            .map(|place| before.network[place].number),
+        sends: sent_messages(after, before.sent),
         request: label.map(|label| Caption {
             label,
             text: description.clone(),
@@ -193,20 +199,22 @@ fn step(before: &World, action: &Action, after: &World, violation: Option<&Viola
         description,
         replies: replies.map(|reply| reply_caption(&asked, reply)).collect(),
         crashes,
-        synced: records(&old.disk[old.synced..new.synced]).map(record).collect(),
-        lost: records(lost).map(record).collect(),
+        synced: records(&old.disk[old.synced..new.synced])
+            .map(describe_record)
+            .collect(),
+        lost: records(lost).map(describe_record).collect(),
         appended: answer
             .iter()
             .flat_map(|answer| &answer.records)
-            .map(record)
+            .map(describe_record)
             .collect(),
         marks,
-        ..state(after, violation)
+        ..displayed_state(after, violation)
     }
 }
 
 /// The last lines that `node` has written to stderr before its last answer.
-fn logged(world: &World, node: u8) -> Vec<String> {
+fn stderr_tail(world: &World, node: u8) -> Vec<String> {
     let log = world
         .replica(node)
         .last
@@ -221,13 +229,13 @@ fn logged(world: &World, node: u8) -> Vec<String> {
 }
 
 /// The messages in the network whose number is `first` or higher.
-fn sends(world: &World, first: usize) -> Vec<([NodeId; 2], Caption)> {
+fn sent_messages(world: &World, first: usize) -> Vec<([NodeId; 2], Caption)> {
     let new = world.network.iter().filter(|letter| letter.number >= first);
     new.map(|letter| ([letter.from, letter.to].map(NodeId), letter.message.caption()))
         .collect()
 }
 
-fn record(record: &Payload) -> String {
+fn describe_record(record: &Payload) -> String {
     record.caption().text
 }
 
@@ -239,7 +247,7 @@ fn reply_caption(asked: &Checker, reply: &Reply) -> Caption {
         (Outcome::Lost, _) => "LOST".to_owned(),
         _ => outcome,
     };
-    let request = match (asked.put_of(reply), asked.asked(reply.id)) {
+    let request = match (asked.answered_write_id(reply), asked.pending_get(reply.id)) {
         (Some(id), _) => format!("put v{id}"),
         (None, Some((key, seen))) if seen.index == 0 => format!("get {key}"),
         (None, Some((key, seen))) => format!("get {key}, having seen {seen}"),
@@ -252,8 +260,8 @@ fn reply_caption(asked: &Checker, reply: &Reply) -> Caption {
 }
 
 /// The parts of a displayed step that describe the state `world`.
-fn state(world: &World, violation: Option<&Violation>) -> OpaqueStep {
-    let texts = |answers| joined(records(answers).map(record), "\n");
+fn displayed_state(world: &World, violation: Option<&Violation>) -> OpaqueStep {
+    let texts = |answers| joined(records(answers).map(describe_record), "\n");
     let cells = Vec::from_iter(world.nodes().map(|node| {
         let replica = world.replica(node);
         let (synced, unsynced) = replica.disk.split_at(replica.synced);
@@ -283,7 +291,7 @@ fn state(world: &World, violation: Option<&Violation>) -> OpaqueStep {
             .chain(latest.iter().map(|letter| letter.delivery().to_string()))
             .collect(),
         clients: acknowledged.map(|fate| fate.describe()).collect(),
-        violation: violation.map(sentence),
+        violation: violation.map(describe_violation),
         ..OpaqueStep::default()
     }
 }

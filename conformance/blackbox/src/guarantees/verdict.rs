@@ -85,7 +85,7 @@ impl Effort {
         *reached += usize::from(has_reached_goal);
     }
 
-    fn sizes(&self) -> String {
+    fn describe_counts(&self) -> String {
         let [steps, walks, crashes] = [self.steps, self.walks, self.crashes].map(grouped);
         format!("{steps} steps in {walks} walks, with {crashes} crashes")
     }
@@ -93,7 +93,7 @@ impl Effort {
 
 /// The result for one guarantee.
 #[derive(Clone, Copy, PartialEq)]
-enum Standing {
+enum GuaranteeStatus {
     Broken,
     NothingFound,
     NotTested(&'static str),
@@ -108,7 +108,7 @@ impl Verdict {
     fn guarantees(&self) -> impl Iterator<Item = Guarantee> {
         Guarantee::ALL
             .into_iter()
-            .filter(|guarantee| self.offers.lists(*guarantee))
+            .filter(|guarantee| self.offers.reports_guarantee(*guarantee))
     }
 
     /// The findings that break `guarantee`. For `None`, the findings in which the node fails to answer.
@@ -118,22 +118,22 @@ impl Verdict {
             .filter(move |finding| finding.guarantee() == guarantee)
     }
 
-    fn standing(&self, guarantee: Guarantee) -> Standing {
+    fn status(&self, guarantee: Guarantee) -> GuaranteeStatus {
         let is_exercised = self.effort.checked[guarantee as usize] > 0;
-        Standing::NotTested(match guarantee {
-            _ if self.failures(Some(guarantee)).next().is_some() => return Standing::Broken,
+        GuaranteeStatus::NotTested(match guarantee {
+            _ if self.failures(Some(guarantee)).next().is_some() => return GuaranteeStatus::Broken,
             _ if self.effort.without.contains(&guarantee) => "--without leaves it out",
             Guarantee::Progress if self.effort.undecided.is_some() => "undecided within the limits",
             Guarantee::Agreement if self.offers.reads == Reads::None => "the node offers no reads",
             Guarantee::Sessions if !self.offers.has_sessions() => "the node offers no session reads",
             _ if self.effort.is_cut_short => "the finding has ended the search",
-            _ if is_exercised => return Standing::NothingFound,
+            _ if is_exercised => return GuaranteeStatus::NothingFound,
             Guarantee::OneLeader => "no answer has said `leads`",
             _ => "no step has put it to the test",
         })
     }
 
-    fn words(&self, guarantee: Guarantee) -> String {
+    fn describe_status(&self, guarantee: Guarantee) -> String {
         let counted = [
             "leaderships",
             "acknowledgements",
@@ -142,10 +142,10 @@ impl Verdict {
             "recoveries",
             "reads after a write",
         ];
-        match self.standing(guarantee) {
-            Standing::Broken => "BROKEN".to_owned(),
-            Standing::NotTested(why) => format!("not tested: {why}"),
-            Standing::NothingFound => {
+        match self.status(guarantee) {
+            GuaranteeStatus::Broken => "BROKEN".to_owned(),
+            GuaranteeStatus::NotTested(why) => format!("not tested: {why}"),
+            GuaranteeStatus::NothingFound => {
                 let count = grouped(self.effort.checked[guarantee as usize]);
                 format!("nothing found; {}: {count}", counted[guarantee as usize])
             }
@@ -153,7 +153,7 @@ impl Verdict {
     }
 
     /// The features that the node does not offer, apart from whole guarantees.
-    fn not_offered(&self) -> Vec<String> {
+    fn missing_features(&self) -> Vec<String> {
         let levels = Level::ALL
             .into_iter()
             .filter(|level| !self.offers.levels.contains(level));
@@ -222,11 +222,11 @@ impl Verdict {
         if !self.effort.is_cut_short {
             text += &self.missed_goals();
         }
-        text + &self.skipped()
+        text + &self.describe_skipped_steps()
     }
 
     /// The steps that a replay without a finding has left out, or could only guess at. Empty if there are none.
-    fn skipped(&self) -> String {
+    fn describe_skipped_steps(&self) -> String {
         let mut text = String::new();
         if !self.findings.is_empty() {
             return text;
@@ -246,7 +246,7 @@ impl Verdict {
         text
     }
 
-    fn searched(&self) -> String {
+    fn describe_effort(&self) -> String {
         let Effort { seed, rounds, .. } = self.effort;
         match self.effort.replayed {
             Some((unchanged, saved)) => {
@@ -256,7 +256,7 @@ impl Verdict {
                 "Searched for {:.1} s with seed {seed}: {}. Settings of the limits: {rounds}. \
                  The longest path: {} steps.",
                 self.effort.time.as_secs_f64(),
-                self.effort.sizes(),
+                self.effort.describe_counts(),
                 grouped(self.effort.depth),
             ),
         }
@@ -300,9 +300,13 @@ impl Verdict {
             .guarantees()
             .fold(0, |width, guarantee| guarantee.name().len().max(width));
         for guarantee in self.guarantees() {
-            text += &format!("{:<width$}  {}\n", guarantee.name(), self.words(guarantee));
+            text += &format!(
+                "{:<width$}  {}\n",
+                guarantee.name(),
+                self.describe_status(guarantee)
+            );
         }
-        let not_offered = self.not_offered();
+        let not_offered = self.missing_features();
         if !not_offered.is_empty() {
             text += &format!("Not offered, and so not tested: {}.\n", not_offered.join(", "));
         }
@@ -313,7 +317,7 @@ impl Verdict {
             );
         }
         text += &self.caveats();
-        text += &self.searched();
+        text += &self.describe_effort();
         if self.passes() {
             text += "\nNothing was found on these paths. That proves nothing about the others.";
         }
@@ -323,10 +327,10 @@ impl Verdict {
     fn json(&self) -> Value {
         let effort = &self.effort;
         let guarantees = self.guarantees().map(|guarantee| {
-            let (result, why) = match self.standing(guarantee) {
-                Standing::Broken => ("broken", None),
-                Standing::NothingFound => ("nothing found", None),
-                Standing::NotTested(why) => ("not tested", Some(why)),
+            let (result, why) = match self.status(guarantee) {
+                GuaranteeStatus::Broken => ("broken", None),
+                GuaranteeStatus::NothingFound => ("nothing found", None),
+                GuaranteeStatus::NotTested(why) => ("not tested", Some(why)),
             };
             let checked = effort.checked[guarantee as usize];
             json!({"promise": guarantee, "result": result, "why": why, "judged": checked})
@@ -346,7 +350,7 @@ impl Verdict {
             "result": result,
             "promises": Vec::from_iter(guarantees),
             "offers": self.offers,
-            "not_offered": self.not_offered(),
+            "not_offered": self.missing_features(),
             "seed": effort.seed,
             "seconds": effort.time.as_secs_f64(),
             "steps": effort.steps,
@@ -366,31 +370,35 @@ impl Verdict {
     pub fn cases(&self) -> Vec<Case> {
         let case = |guarantee: Option<Guarantee>, standing, words: String| {
             let (verdict, text) = match standing {
-                Standing::Broken => (check::Verdict::Fails, joined(self.failures(guarantee), "\n")),
-                Standing::NothingFound => (
+                GuaranteeStatus::Broken => (check::Verdict::Fails, joined(self.failures(guarantee), "\n")),
+                GuaranteeStatus::NothingFound => (
                     check::Verdict::Holds,
-                    format!("{words}\n{}{}", self.caveats(), self.searched()),
+                    format!("{words}\n{}{}", self.caveats(), self.describe_effort()),
                 ),
-                Standing::NotTested(_) => (check::Verdict::NotExhausted, words),
+                GuaranteeStatus::NotTested(_) => (check::Verdict::NotExhausted, words),
             };
             Case::new(guarantee.map_or("answers", Guarantee::name), verdict, text)
         };
         let lines = match self.failures(None).next() {
-            Some(_) => Standing::Broken,
-            None => Standing::NothingFound,
+            Some(_) => GuaranteeStatus::Broken,
+            None => GuaranteeStatus::NothingFound,
         };
-        let guarantees = self
-            .guarantees()
-            .map(|guarantee| case(Some(guarantee), self.standing(guarantee), self.words(guarantee)));
+        let guarantees = self.guarantees().map(|guarantee| {
+            case(
+                Some(guarantee),
+                self.status(guarantee),
+                self.describe_status(guarantee),
+            )
+        });
         let lines = case(None, lines, "each input has got an answer".to_owned());
-        let skipped = (!self.skipped().is_empty()).then(|| {
+        let skipped = (!self.describe_skipped_steps().is_empty()).then(|| {
             Case::new(
                 "saved steps",
                 match self.effort.renamed {
                     Some(_) => check::Verdict::Fails,
                     None => check::Verdict::NotExhausted,
                 },
-                self.skipped().replace('\n', " "),
+                self.describe_skipped_steps().replace('\n', " "),
             )
         });
         guarantees.chain([lines]).chain(skipped).collect()

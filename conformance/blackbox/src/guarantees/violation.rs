@@ -121,7 +121,7 @@ impl Violation {
 
     /// Whether both violations count as the same finding: they break the same guarantee, or the node fails
     /// with the same message, apart from numbers.
-    pub fn is_like(&self, other: &Violation) -> bool {
+    pub fn is_same_finding(&self, other: &Violation) -> bool {
         self.kind == other.kind && self.symptom() == other.symptom()
     }
 

@@ -2,7 +2,7 @@
 
 use super::action::Action;
 use super::answer::Answer;
-use super::checker::{BadAnswer, Checker, Heard};
+use super::checker::{BadAnswer, Checker, PutVectorClock};
 use super::connections::{Connections, Position};
 use super::nodes::{Exchange, Nodes};
 use super::offers::{Links, Offers, Setup};
@@ -28,7 +28,7 @@ pub struct World {
     pub replicas: Vec<Replica>,
     pub connections: Connections,
     /// The messages in flight, oldest first. If links duplicate messages, delivered ones stay here too.
-    pub network: Vec<Letter>,
+    pub network: Vec<InFlightMessage>,
     pub checker: Checker,
     /// How many messages were sent.
     pub sent: usize,
@@ -47,17 +47,17 @@ pub struct Replica {
     /// The replica's last exchange. Only a replica that has failed to start has none.
     pub last: Option<Arc<Exchange>>,
     /// The answers that have records, each with what the replica had heard by then.
-    pub disk: Vec<(Arc<Exchange>, Heard)>,
+    pub disk: Vec<(Arc<Exchange>, PutVectorClock)>,
     /// How many of the answers in `disk` are durable.
     pub synced: usize,
     /// The timers that run, each with the step that has started it.
     pub timers: BTreeMap<String, usize>,
-    heard: Heard,
+    heard: PutVectorClock,
 }
 
 /// A message in flight.
 #[derive(Clone)]
-pub struct Letter {
+pub struct InFlightMessage {
     /// The message's index among all messages sent on this path.
     pub number: usize,
     pub from: u8,
@@ -67,10 +67,10 @@ pub struct Letter {
     pub is_delivered: bool,
     /// Whether a walk has set the message aside, as if it were lost. It may still arrive late.
     pub is_aside: bool,
-    heard: Heard,
+    heard: PutVectorClock,
 }
 
-impl Letter {
+impl InFlightMessage {
     pub fn delivery(&self) -> Action {
         Action::Deliver {
             from: self.from,
@@ -101,7 +101,7 @@ impl Replica {
 }
 
 /// The records in `answers`, which are a part of a replica's disk.
-pub fn records(answers: &[(Arc<Exchange>, Heard)]) -> impl Iterator<Item = &Payload> {
+pub fn records(answers: &[(Arc<Exchange>, PutVectorClock)]) -> impl Iterator<Item = &Payload> {
     answers.iter().flat_map(|(exchange, _)| &exchange.answer.records)
 }
 
@@ -111,7 +111,7 @@ pub fn ask_for_offers(nodes: &mut Nodes, replaced: &Map<String, Value>) -> Resul
     let setup = Setup::plain(&Offers::default(), &[]);
     let exchange = nodes.ask(0, None, &start_fields(&setup, 0, &[], &mut BTreeSet::new()))?;
     let declared = exchange.answer.offers.clone().unwrap_or_default();
-    let offers = declared.with(replaced).map_err(|why| {
+    let offers = declared.with_overrides(replaced).map_err(|why| {
         let why = printable(&why);
         Violation::new(
             Kind::InvalidOffer,
@@ -128,7 +128,7 @@ pub fn ask_for_offers(nodes: &mut Nodes, replaced: &Map<String, Value>) -> Resul
 fn start_fields(
     setup: &Setup,
     node: u8,
-    disk: &[(Arc<Exchange>, Heard)],
+    disk: &[(Arc<Exchange>, PutVectorClock)],
     seeds: &mut BTreeSet<u64>,
 ) -> String {
     let peers = joined((0..setup.replicas).filter(|peer| *peer != node), ",");
@@ -188,13 +188,13 @@ impl World {
     }
 
     /// The replica at this `distance` from `node`, with the ids in a ring.
-    pub fn after(&self, node: u8, distance: usize) -> u8 {
+    pub fn ring_successor(&self, node: u8, distance: usize) -> u8 {
         ((usize::from(node) + distance) % self.replicas.len()) as u8
     }
 
     /// Scales a `count` of steps or messages that suits three replicas, in proportion to the number of
     /// followers.
-    pub fn scaled(&self, count: usize) -> usize {
+    pub fn scale_to_cluster(&self, count: usize) -> usize {
         count * (self.replicas.len() - 1) / 2
     }
 
@@ -203,13 +203,13 @@ impl World {
     }
 
     /// The steps that deliver the messages in flight from `senders` to `to`, oldest first.
-    pub fn due(&self, senders: &[u8], to: u8) -> Vec<Action> {
+    pub fn pending_deliveries(&self, senders: &[u8], to: u8) -> Vec<Action> {
         let waiting = self
             .network
             .iter()
             .filter(|letter| !letter.is_delivered && !letter.is_aside);
         let due = waiting.filter(|letter| letter.to == to && senders.contains(&letter.from));
-        due.map(Letter::delivery).collect()
+        due.map(InFlightMessage::delivery).collect()
     }
 
     /// The steps that fire the running timers of `node`.
@@ -219,7 +219,7 @@ impl World {
     }
 
     /// The index in the network of the oldest message that `action` can deliver.
-    pub fn place_of(&self, action: &Action) -> Option<usize> {
+    pub fn message_index(&self, action: &Action) -> Option<usize> {
         self.network
             .iter()
             .position(|letter| letter.delivery() == *action && self.can_arrive(letter))
@@ -235,7 +235,7 @@ impl World {
     /// Takes `action`, which must be possible.
     pub fn take(&mut self, nodes: &mut Nodes, action: &Action) -> Result<(), Violation> {
         if let Action::Deliver { .. } = action {
-            let letter = self.pick_up(self.place_of(action).expect("the step is possible"));
+            let letter = self.receive_from_network(self.message_index(action).expect("the step is possible"));
             return self.deliver(nodes, &letter);
         }
         nodes.budget.step()?;
@@ -249,7 +249,7 @@ impl World {
             Action::Deliver { .. } => unreachable!("it is delivered by now"),
             Action::Timeout { timer, .. } => {
                 replica.timers.remove(timer);
-                self.checker.may_take_over(node);
+                self.checker.note_possible_failover(node);
                 format!(r#""type":"timeout","timer":{}"#, json(timer))
             }
             Action::Sync { answers, .. } => {
@@ -259,16 +259,17 @@ impl World {
             }
             Action::Crash { keep, .. } => {
                 replica.synced += keep;
-                self.nodes().for_each(|peer| self.connections.renew(node, peer));
+                self.nodes()
+                    .for_each(|peer| self.connections.reconnect(node, peer));
                 return self.restart(nodes, node);
             }
             Action::Put { writes, .. } => {
                 replica.heard[usize::from(node)] = self.steps;
-                let requests = self.checker.puts(node, self.steps, writes);
+                let requests = self.checker.issue_puts(node, self.steps, writes);
                 format!(r#""type":"requests","requests":[{requests}]"#)
             }
             Action::Read { key, .. } => {
-                let requests = self.checker.gets(node, key.as_deref());
+                let requests = self.checker.issue_gets(node, key.as_deref());
                 format!(r#""type":"requests","requests":[{requests}]"#)
             }
             Action::Named { name, .. } => format!(r#""type":"action","name":{}"#, json(name)),
@@ -279,7 +280,7 @@ impl World {
                 format!(r#""type":"members","members":{}"#, json(members))
             }
             Action::Disconnect { peer, .. } => {
-                self.connections.renew(node, *peer);
+                self.connections.reconnect(node, *peer);
                 format!(r#""type":"disconnected","peer":{peer}"#)
             }
         };
@@ -287,7 +288,7 @@ impl World {
     }
 
     /// Delivers a message that the caller has taken from the network.
-    pub fn deliver(&mut self, nodes: &mut Nodes, letter: &Letter) -> Result<(), Violation> {
+    pub fn deliver(&mut self, nodes: &mut Nodes, letter: &InFlightMessage) -> Result<(), Violation> {
         nodes.budget.step()?;
         self.steps += 1;
         self.connections.receive(letter);
@@ -295,12 +296,12 @@ impl World {
         for (own, senders) in heard.iter_mut().zip(letter.heard) {
             *own = senders.max(*own);
         }
-        let Letter { from, message, .. } = letter;
+        let InFlightMessage { from, message, .. } = letter;
         let fields = format!(r#""type":"message","from":{from},"message":{}"#, message.text);
         self.ask(nodes, letter.to, &fields)
     }
 
-    fn pick_up(&mut self, place: usize) -> Letter {
+    fn receive_from_network(&mut self, place: usize) -> InFlightMessage {
         let letter = self.network[place].clone();
         match self.setup.offers.links {
             Links::Duplicating => self.network[place].is_delivered = true,
@@ -351,14 +352,14 @@ impl World {
         let mut named = receivers.chain(members.flatten());
         if let Some(id) = named.find(|id| !started.contains(*id)) {
             let why = format!("it names n{id}, but the replicas are n0 to n{}", started.end - 1);
-            return Err(nodes.refuse(node, &exchange, why));
+            return Err(nodes.bad_answer_violation(node, &exchange, why));
         }
         replica.last = Some(Arc::clone(&exchange));
         if !answer.records.is_empty() {
             replica.disk.push((Arc::clone(&exchange), replica.heard));
         }
         for (to, message) in &answer.messages {
-            self.network.push(Letter {
+            self.network.push(InFlightMessage {
                 number: self.sent,
                 from: node,
                 to: *to,
@@ -371,16 +372,16 @@ impl World {
             self.sent += 1;
         }
         let set = self.set_timers(node, answer);
-        set.map_err(|why| nodes.refuse(node, &exchange, why))?;
+        set.map_err(|why| nodes.bad_answer_violation(node, &exchange, why))?;
         let durable = Vec::from_iter(self.replicas.iter().map(|replica| {
             let newest = replica.disk[..replica.synced].last();
-            newest.map_or(Heard::default(), |(_, heard)| *heard)
+            newest.map_or(PutVectorClock::default(), |(_, heard)| *heard)
         }));
         self.checker
             .check(node, answer, &durable)
             .map_err(|bad_answer| match bad_answer {
                 BadAnswer::Breaks(guarantee, why) => Violation::new(Kind::Breaks(guarantee), why),
-                BadAnswer::Senseless(why) => nodes.refuse(node, &exchange, why),
+                BadAnswer::Senseless(why) => nodes.bad_answer_violation(node, &exchange, why),
             })
     }
 

@@ -75,7 +75,7 @@ fn the_page_has_the_sizes_of_the_stages() {
 
 #[test]
 fn long_walks_have_several_keys_many_epochs_and_entries_and_a_second_leadership() {
-    let cases = cases(Stage::Failover).clone().with(Keys::Several);
+    let cases = cases(Stage::Failover).clone().filter_by_keys(Keys::Several);
     let has_all = |case: Case| {
         let text = json(&case);
         let wins = case.steps.iter().filter(|step| {
@@ -96,7 +96,7 @@ fn long_walks_have_several_keys_many_epochs_and_entries_and_a_second_leadership(
 fn the_vectors_stay_the_same() {
     let dir = tempfile::tempdir().unwrap();
     let export = |cases: Cases| std::fs::read_to_string(cases.export(dir.path()).unwrap()).unwrap();
-    let released = Stage::ALL.map(|stage| export(sample(stage).with(Keys::One)));
+    let released = Stage::ALL.map(|stage| export(sample(stage).filter_by_keys(Keys::One)));
     let all = Stage::ALL.map(|stage| export(sample(stage)));
     assert!(
         all.iter()

@@ -14,16 +14,16 @@ use super::offers::{REPLICAS_MAX, Reads, Setup};
 use super::violation::Guarantee;
 use crate::lines::{EntryId, Level, json};
 use katakv_model_process::text::joined;
-use reads::{Get, Shown};
+use reads::{Get, ReadPoint};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The id of the first get. Puts have lower ids.
-const FIRST_GET: u64 = 100_000;
+const FIRST_GET_ID: u64 = 100_000;
 
 /// A vector clock of puts. For each replica, it holds the step of that replica's latest put that can have
 /// become known through any chain of messages.
-pub type Heard = [usize; REPLICAS_MAX];
+pub type PutVectorClock = [usize; REPLICAS_MAX];
 
 pub enum BadAnswer {
     Breaks(Guarantee, String),
@@ -45,7 +45,7 @@ pub struct Checker {
     rivals: [bool; REPLICAS_MAX],
     pub writes: BTreeMap<u16, Fate>,
     /// For each key, the read at the highest index that has found no value.
-    absent: BTreeMap<String, Shown>,
+    absent: BTreeMap<String, ReadPoint>,
     /// The gets that are not answered yet.
     gets: BTreeMap<u64, Get>,
     next_get: u64,
@@ -68,7 +68,7 @@ pub struct Fate {
     /// The replica that has acknowledged the write, and the position that it reported.
     pub acknowledged: Option<(u8, EntryId)>,
     /// The reads at the lowest and at the highest index that have returned the write's value.
-    shown: Option<[Shown; 2]>,
+    shown: Option<[ReadPoint; 2]>,
     /// The replica that has reported the write as lost.
     lost: Option<u8>,
     /// Whether the write's session has got a value or `LOST` from any replica.
@@ -97,7 +97,7 @@ impl Checker {
             writes: BTreeMap::new(),
             absent: BTreeMap::new(),
             gets: BTreeMap::new(),
-            next_get: FIRST_GET,
+            next_get: FIRST_GET_ID,
             read_at: None,
             unread: BTreeSet::new(),
             views: Default::default(),
@@ -115,12 +115,12 @@ impl Checker {
     }
 
     /// Notes that a failover to `node` is possible from now on.
-    pub fn may_take_over(&mut self, node: u8) {
+    pub fn note_possible_failover(&mut self, node: u8) {
         self.rivals[usize::from(node)] = true;
     }
 
     /// Notes that clients ask `node` for `writes`. Returns the requests, as the elements of a JSON list.
-    pub fn puts(&mut self, node: u8, step: usize, writes: &[Write]) -> String {
+    pub fn issue_puts(&mut self, node: u8, step: usize, writes: &[Write]) -> String {
         let request = |write: &Write| {
             let fate = Fate {
                 write: write.clone(),
@@ -141,7 +141,7 @@ impl Checker {
 
     /// Checks an answer of `node`. `durable` is what each replica had heard when it wrote its newest durable
     /// record.
-    pub fn check(&mut self, node: u8, answer: &Answer, durable: &[Heard]) -> Result<(), BadAnswer> {
+    pub fn check(&mut self, node: u8, answer: &Answer, durable: &[PutVectorClock]) -> Result<(), BadAnswer> {
         if let Some(epoch) = answer.leads {
             self.leads(node, epoch)?;
         }
@@ -149,23 +149,23 @@ impl Checker {
         let is_lost = |reply: &&Reply| reply.outcome == Outcome::Lost;
         let others = answer.replies.iter().filter(|reply| !is_lost(reply));
         for reply in others.chain(answer.replies.iter().filter(is_lost)) {
-            match self.put_of(reply) {
-                Some(id) => self.put_is_answered(node, id, reply, durable)?,
-                None => self.get_is_answered(node, reply)?,
+            match self.answered_write_id(reply) {
+                Some(id) => self.check_put_reply(node, id, reply, durable)?,
+                None => self.check_get_reply(node, reply)?,
             }
         }
         Ok(())
     }
 
     /// The write that `reply` is about.
-    pub fn put_of(&self, reply: &Reply) -> Option<u16> {
+    pub fn answered_write_id(&self, reply: &Reply) -> Option<u16> {
         u16::try_from(reply.id)
             .ok()
             .filter(|id| self.writes.contains_key(id))
     }
 
     /// Reports a violation of `guarantee` as an error, unless that guarantee is not checked.
-    fn broken(&self, guarantee: Guarantee, why: String) -> Result<(), BadAnswer> {
+    fn report_violation(&self, guarantee: Guarantee, why: String) -> Result<(), BadAnswer> {
         if self.setup.without.contains(&guarantee) {
             return Ok(());
         }
@@ -173,24 +173,24 @@ impl Checker {
     }
 
     fn leads(&mut self, node: u8, epoch: u64) -> Result<(), BadAnswer> {
-        self.may_take_over(node);
+        self.note_possible_failover(node);
         match self.leaders.insert(epoch, node) {
             None => self.checked[Guarantee::OneLeader as usize] += 1,
             Some(other) if other == node => {}
             Some(other) => {
                 let why = format!("n{node} says that it leads epoch {epoch}, and n{other} has said so, too");
-                self.broken(Guarantee::OneLeader, why)?;
+                self.report_violation(Guarantee::OneLeader, why)?;
             }
         }
         Ok(())
     }
 
-    fn put_is_answered(
+    fn check_put_reply(
         &mut self,
         node: u8,
         id: u16,
         reply: &Reply,
-        durable: &[Heard],
+        durable: &[PutVectorClock],
     ) -> Result<(), BadAnswer> {
         let at = match (reply.outcome, reply.at) {
             (Outcome::Written, Some(at)) => at,
@@ -216,7 +216,7 @@ impl Checker {
     /// replica wrote after it could have heard of the write. This check does not look into messages or
     /// records, and it finds an early acknowledgement without waiting for the faults that would lose the
     /// write.
-    fn check_disks(&self, fate: &Fate, durable: &[Heard]) -> Result<(), BadAnswer> {
+    fn check_disks(&self, fate: &Fate, durable: &[PutVectorClock]) -> Result<(), BadAnswer> {
         let (receiver, step) = fate.received;
         let may_have_it = |node: &usize| durable[*node][usize::from(receiver)] >= step;
         let disks = Vec::from_iter((0..durable.len()).filter(may_have_it));
@@ -240,7 +240,7 @@ impl Checker {
             _ => format!("only {names} have synced a record since they could hear of the write"),
         };
         let needed = ["one disk", "two disks", "three disks", "four disks", "five disks"][needed - 1];
-        self.broken(
+        self.report_violation(
             Guarantee::Durability,
             format!("{}, which means {needed}. But {found}", fate.describe()),
         )
@@ -264,7 +264,7 @@ impl Checker {
                     other.describe(),
                     fate.describe()
                 );
-                self.broken(Guarantee::Durability, why)
+                self.report_violation(Guarantee::Durability, why)
             }
             None => Ok(()),
         }

@@ -3,7 +3,7 @@
 //! Each write has a value of its own. So along the order of writes, a key has each value for one stretch of
 //! indexes, and no value before the first.
 
-use super::{BadAnswer, Checker, FIRST_GET, Fate};
+use super::{BadAnswer, Checker, FIRST_GET_ID, Fate};
 use crate::guarantees::answer::{Outcome, Reply};
 use crate::guarantees::offers::Reads;
 use crate::guarantees::violation::Guarantee;
@@ -21,7 +21,7 @@ const FIRST_KEY: &str = "k0";
 
 /// The replica that answered a read, and the index at which it did.
 #[derive(Clone, Copy)]
-pub struct Shown {
+pub struct ReadPoint {
     node: u8,
     index: u64,
 }
@@ -58,7 +58,7 @@ struct Version {
     /// The key has this version from this index on, or from an earlier one.
     since: u64,
     /// The reads at the lowest and at the highest index that have returned this version.
-    shown: [Shown; 2],
+    shown: [ReadPoint; 2],
 }
 
 fn value(write: Option<u16>) -> String {
@@ -76,7 +76,7 @@ impl Version {
         })
     }
 
-    fn describe_read(&self, read: Shown) -> String {
+    fn describe_read(&self, read: ReadPoint) -> String {
         format!(
             "n{} shows {} at index {}",
             read.node,
@@ -89,7 +89,7 @@ impl Version {
 impl Checker {
     /// Notes that clients read `only` one key at `node`, or every key. Returns the requests, as the elements
     /// of a JSON list.
-    pub fn gets(&mut self, node: u8, only: Option<&str>) -> String {
+    pub fn issue_gets(&mut self, node: u8, only: Option<&str>) -> String {
         self.views[usize::from(node)].behind = None;
         let is_wanted = |fate: &&Fate| only.is_none_or(|key| key == fate.write.key);
         let wanted = || self.writes.values().rev().filter(is_wanted);
@@ -144,15 +144,15 @@ impl Checker {
     }
 
     /// The key of a get that is not answered yet, and the position that its session has seen.
-    pub fn asked(&self, id: u64) -> Option<(&str, EntryId)> {
+    pub fn pending_get(&self, id: u64) -> Option<(&str, EntryId)> {
         self.gets
             .get(&id)
             .map(|get| (get.key.as_str(), get.session.seen()))
     }
 
-    pub(super) fn get_is_answered(&mut self, node: u8, reply: &Reply) -> Result<(), BadAnswer> {
+    pub(super) fn check_get_reply(&mut self, node: u8, reply: &Reply) -> Result<(), BadAnswer> {
         let id = reply.id;
-        if !(FIRST_GET..self.next_get).contains(&id) {
+        if !(FIRST_GET_ID..self.next_get).contains(&id) {
             return Err(BadAnswer::Senseless(format!("no request has the id {id}")));
         }
         // A client takes the first reply.
@@ -166,7 +166,7 @@ impl Checker {
         }
         match (reply.outcome, reply.at) {
             (Outcome::Value, Some(at)) => self.shows(node, &get, reply.value.as_deref(), at),
-            (Outcome::Lost, _) => self.says_lost(node, &get, reply),
+            (Outcome::Lost, _) => self.check_lost_reply(node, &get, reply),
             (Outcome::NotCaughtUp, _) => {
                 let behind = &mut self.views[usize::from(node)].behind;
                 *behind = behind
@@ -186,7 +186,7 @@ impl Checker {
     fn shows(&mut self, node: u8, get: &Get, found: Option<&str>, at: EntryId) -> Result<(), BadAnswer> {
         let key = &get.key;
         self.unread.remove(key);
-        let read = Shown {
+        let read = ReadPoint {
             node,
             index: at.index,
         };
@@ -205,7 +205,7 @@ impl Checker {
                     "n{node} shows {key}={:?}, which no client has written",
                     printable(found)
                 );
-                return self.broken(Guarantee::Agreement, why);
+                return self.report_violation(Guarantee::Agreement, why);
             };
             write = id;
             view.latest_write = view.latest_write.max(fate.write.id);
@@ -231,7 +231,7 @@ impl Checker {
         let absent = self.absent.get(key).map(|highest| Version {
             write: None,
             since: 0,
-            shown: [Shown { index: 0, ..*highest }, *highest],
+            shown: [ReadPoint { index: 0, ..*highest }, *highest],
         });
         let of_key = self.writes.values().filter(|fate| fate.write.key == key);
         absent.into_iter().chain(of_key.filter_map(Version::of)).collect()
@@ -255,7 +255,7 @@ impl Checker {
                     fate.describe(),
                     older.describe_read(older.shown[1])
                 );
-                self.broken(Guarantee::Durability, why)?;
+                self.report_violation(Guarantee::Durability, why)?;
             }
             self.check_lost(fate)?;
         }
@@ -270,7 +270,7 @@ impl Checker {
                         newer.describe_read(newer.shown[0]),
                         older.describe_read(older.shown[1])
                     );
-                    self.broken(Guarantee::Agreement, why)?;
+                    self.report_violation(Guarantee::Agreement, why)?;
                 }
             }
         }
@@ -278,7 +278,7 @@ impl Checker {
     }
 
     /// Checks that a read does not return a version older than what its session has seen.
-    fn check_session(&mut self, get: &Get, found: Option<u16>, read: Shown) -> Result<(), BadAnswer> {
+    fn check_session(&mut self, get: &Get, found: Option<u16>, read: ReadPoint) -> Result<(), BadAnswer> {
         let versions = self.versions(&get.key);
         let version = versions.iter().find(|version| version.write == found);
         let version = version.expect("the read has shown it");
@@ -310,7 +310,7 @@ impl Checker {
         match missed {
             Some(missed) => {
                 let why = format!("{missed}, and {}, without LOST", version.describe_read(read));
-                self.broken(Guarantee::Sessions, why)
+                self.report_violation(Guarantee::Sessions, why)
             }
             None => Ok(()),
         }
@@ -323,7 +323,7 @@ impl Checker {
         id: u16,
         index: u64,
         found: &Version,
-        read: Shown,
+        read: ReadPoint,
     ) -> Result<(), BadAnswer> {
         self.checked[Guarantee::Linearizable as usize] += 1;
         if found.write == Some(id) || found.since >= index {
@@ -342,22 +342,22 @@ impl Checker {
             "{told}. Then a client reads the key, and {}",
             found.describe_read(read)
         );
-        self.broken(Guarantee::Linearizable, why)
+        self.report_violation(Guarantee::Linearizable, why)
     }
 
-    fn says_lost(&mut self, node: u8, get: &Get, reply: &Reply) -> Result<(), BadAnswer> {
+    fn check_lost_reply(&mut self, node: u8, get: &Get, reply: &Reply) -> Result<(), BadAnswer> {
         self.checked[Guarantee::Sessions as usize] += 1;
         let own = match get.session {
             Session::Wrote(id, _) => id,
             Session::New | Session::After(..) => {
                 let why = format!("n{node} says LOST to a session that has seen nothing");
-                return self.broken(Guarantee::Sessions, why);
+                return self.report_violation(Guarantee::Sessions, why);
             }
             Session::Read(at) => {
                 let why = format!(
                     "A read was answered at {at}, so that entry is final. But n{node} says that it is LOST"
                 );
-                return self.broken(Guarantee::Sessions, why);
+                return self.report_violation(Guarantee::Sessions, why);
             }
         };
         let range = reply.first.zip(reply.last).map(|(first, last)| first..=last);
@@ -378,11 +378,11 @@ impl Checker {
         };
         let said = format!("{}, and n{node} has said that it is LOST", fate.describe());
         match Version::of(fate) {
-            Some(version) => self.broken(
+            Some(version) => self.report_violation(
                 Guarantee::Sessions,
                 format!("{said}. But {}", version.describe_read(version.shown[1])),
             ),
-            None => self.broken(
+            None => self.report_violation(
                 Guarantee::Durability,
                 format!("{said}. No fault so far may lose it: either the write is gone, or that is not true"),
             ),

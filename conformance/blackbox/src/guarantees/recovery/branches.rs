@@ -1,7 +1,7 @@
 //! Short recoveries that test what would happen if a lasting fault began in the current state. They do not
 //! check progress, but read what the replicas have kept.
 
-use super::{Fault, Recovery, SHORT_TIME_LIMIT, STEPS_EACH, read_newest};
+use super::{Fault, Recovery, SHORT_TIME_LIMIT, STEPS_PER_BEAT_OR_STEP, read_newest};
 use crate::guarantees::action::Action;
 use crate::guarantees::nodes::Nodes;
 use crate::guarantees::offers::is_cluster_size;
@@ -10,8 +10,8 @@ use crate::guarantees::world::World;
 use crate::lines::Level;
 use std::collections::BTreeSet;
 
-/// How long the leader's side of a [`split`] gets, in beats. That side needs no election.
-const LED_TIME_LIMIT: f64 = 6.0;
+/// How long the leader's side of a [`provoke_split_brain`] gets, in beats. That side needs no election.
+const LEADER_SIDE_TIME_LIMIT: f64 = 6.0;
 
 /// Makes the replica `away` unreachable, and lets the others recover. The replica first receives the messages
 /// in flight to it, so that it acknowledges all that it can.
@@ -21,7 +21,11 @@ pub fn fail_over(
     away: u8,
     taken: &mut Vec<Action>,
 ) -> Result<(), Violation> {
-    world.take_closest(nodes, &world.due(&Vec::from_iter(world.nodes()), away), taken)?;
+    world.take_closest(
+        nodes,
+        &world.pending_deliveries(&Vec::from_iter(world.nodes()), away),
+        taken,
+    )?;
     let level = world.setup.offers.weakest_level();
     let mut recovery = Recovery::new(world, nodes, Some(Fault::Away(away)), taken);
     recovery.run(level, SHORT_TIME_LIMIT)?;
@@ -29,7 +33,7 @@ pub fn fail_over(
 }
 
 /// Cuts the link between two `leaders`, and sends writes to both. The other replicas must not follow both.
-pub fn rival(
+pub fn write_to_rival_leaders(
     world: &mut World,
     nodes: &mut Nodes,
     leaders: [u8; 2],
@@ -37,7 +41,7 @@ pub fn rival(
 ) -> Result<(), Violation> {
     let level = world.setup.offers.weakest_level();
     let mut recovery = Recovery::new(world, nodes, Some(Fault::Cut(leaders)), taken);
-    recovery.steps_max = STEPS_EACH * SHORT_TIME_LIMIT as usize;
+    recovery.steps_max = STEPS_PER_BEAT_OR_STEP * SHORT_TIME_LIMIT as usize;
     recovery.fire_timers_of(leaders[0])?;
     // Usually no replica answers the earlier leader, and then there is nothing to test.
     let is_answer = |step: &Action| matches!(step, Action::Deliver { to, .. } if *to == leaders[0]);
@@ -54,7 +58,7 @@ pub fn rival(
 
 /// Splits the network, and asks the `leader` to make its own `side` the members. If that side accepts a
 /// write, the other side must not, even after its replicas have recovered their members from disk.
-pub fn split(
+pub fn provoke_split_brain(
     world: &mut World,
     nodes: &mut Nodes,
     leader: u8,
@@ -66,7 +70,7 @@ pub fn split(
     let level = world.setup.offers.weakest_level();
     let mut led = Recovery::new(world, nodes, None, taken);
     led.present.retain(|node| side.contains(node));
-    led.steps_max = STEPS_EACH * SHORT_TIME_LIMIT as usize;
+    led.steps_max = STEPS_PER_BEAT_OR_STEP * SHORT_TIME_LIMIT as usize;
     let change = [Action::Members {
         node: leader,
         members: side.clone(),
@@ -76,8 +80,8 @@ pub fn split(
         led.world.take_closest(led.nodes, &change, led.taken)?;
         led.fire_timers_of(leader)?;
     }
-    led.run(level, LED_TIME_LIMIT)?;
-    if led.acknowledged().is_none() {
+    led.run(level, LEADER_SIDE_TIME_LIMIT)?;
+    if led.latest_acknowledged_write().is_none() {
         return Ok(());
     }
     drop(led);
@@ -93,7 +97,11 @@ pub fn split(
 }
 
 /// Asks the cluster for one more member between two writes, or for one fewer if no replica can join.
-pub fn resize(world: &mut World, nodes: &mut Nodes, taken: &mut Vec<Action>) -> Result<(), Violation> {
+pub fn resize_cluster(
+    world: &mut World,
+    nodes: &mut Nodes,
+    taken: &mut Vec<Action>,
+) -> Result<(), Violation> {
     let level = world.setup.offers.weakest_level();
     Recovery::new(world, nodes, None, taken).run(level, SHORT_TIME_LIMIT)?;
     let size = world.nodes().end;
@@ -114,7 +122,7 @@ pub fn resize(world: &mut World, nodes: &mut Nodes, taken: &mut Vec<Action>) -> 
 /// Tries to provoke a stale read. The `leader` is replaced without learning of it, and its successor accepts
 /// a write. Then clients read at the old leader, and it receives the replies that its followers sent while
 /// they still followed it.
-pub fn read_at_deposed(
+pub fn read_at_deposed_leader(
     world: &mut World,
     nodes: &mut Nodes,
     leader: u8,
@@ -129,7 +137,7 @@ pub fn read_at_deposed(
     world.take_closest(nodes, &asks, taken)?;
     world.flush(nodes, leader, taken)?;
     for peer in world.nodes().filter(|peer| *peer != leader) {
-        world.take_closest(nodes, &world.due(&[leader], peer), taken)?;
+        world.take_closest(nodes, &world.pending_deliveries(&[leader], peer), taken)?;
         world.flush(nodes, peer, taken)?;
     }
     let mut held = std::mem::take(&mut world.network);

@@ -48,12 +48,12 @@ impl Fault {
     }
 
     /// Whether progress can be demanded in spite of this fault.
-    pub fn may_last(self, world: &World) -> bool {
+    pub fn allows_progress(self, world: &World) -> bool {
         self.is_tolerated(&world.setup.offers) && self.leaves_quorum(world)
     }
 
     /// The clause that describes the `lasting` fault after the words "the faults end".
-    pub fn exception(lasting: Option<Fault>) -> String {
+    pub fn exception_clause(lasting: Option<Fault>) -> String {
         match lasting {
             None => String::new(),
             Some(Fault::Away(node)) => format!(", except that n{node} stays away"),
@@ -64,7 +64,7 @@ impl Fault {
         }
     }
 
-    pub(super) fn keeps_away(self, node: u8) -> bool {
+    pub(super) fn makes_unreachable(self, node: u8) -> bool {
         !matches!(self, Fault::Cut(_)) && self.nodes().contains(&node)
     }
 }

@@ -11,7 +11,9 @@
 mod branches;
 mod fault;
 
-pub use branches::{fail_over, read_at_deposed, resize, rival, split};
+pub use branches::{
+    fail_over, provoke_split_brain, read_at_deposed_leader, resize_cluster, write_to_rival_leaders,
+};
 pub use fault::Fault;
 
 use super::action::{Action, Write};
@@ -33,13 +35,13 @@ pub const TIME_LIMIT: f64 = 6000.0;
 pub const SHORT_TIME_LIMIT: f64 = 80.0;
 
 /// In this many beats, each timer but the shortest grows by its declared duration.
-const GROWTH_BEATS: f64 = 400.0;
+const TIMER_GROWTH_BEATS: f64 = 400.0;
 
 /// The most rounds of deliveries before the clock advances. Some designs never stop sending.
-const WAVES_MAX: usize = 16;
+const DELIVERY_ROUNDS_MAX: usize = 16;
 
 /// A recovery's limit of steps: this many for each beat of its time limit, and for each step before it.
-const STEPS_EACH: usize = 6;
+const STEPS_PER_BEAT_OR_STEP: usize = 6;
 
 /// An interrupted wait is reported as undecided if it has taken more than this many times the steps of the
 /// slowest recovery so far. A shorter one was merely under way when the search ended.
@@ -84,7 +86,7 @@ pub fn recover(
     let mut recovery = Recovery::new(world, nodes, lasting, taken);
     recovery.run(level, time_limit).map_err(|violation| {
         let is_long = recovery.taken.len() > SLOWDOWN_MAX * recovery.nodes.slowest_recovery;
-        match recovery.stall() {
+        match recovery.describe_stall() {
             Some(why) if violation.kind == Kind::Interrupted && is_checked && is_long => {
                 Violation::new(Kind::Undecided, why)
             }
@@ -92,7 +94,7 @@ pub fn recover(
         }
     })?;
     recovery.world.checker.checked[Guarantee::Progress as usize] += 1;
-    match recovery.stall().filter(|_| is_checked) {
+    match recovery.describe_stall().filter(|_| is_checked) {
         Some(why) => {
             let violation = Violation::new(Kind::Breaks(Guarantee::Progress), why);
             Err(recovery.world.with_history(violation))
@@ -123,7 +125,7 @@ impl<'a> Recovery<'a> {
             beat: (world.setup.offers.longest_timer() / 10.0).max(1.0),
             present: world
                 .nodes()
-                .filter(|node| !lasting.is_some_and(|fault| fault.keeps_away(*node)))
+                .filter(|node| !lasting.is_some_and(|fault| fault.makes_unreachable(*node)))
                 .collect(),
             lasting,
             steps_max: 0,
@@ -136,7 +138,8 @@ impl<'a> Recovery<'a> {
     }
 
     fn run(&mut self, level: Level, time_limit: f64) -> Result<(), Violation> {
-        self.steps_max = self.world.scaled(STEPS_EACH) * (time_limit as usize + self.world.steps);
+        self.steps_max =
+            self.world.scale_to_cluster(STEPS_PER_BEAT_OR_STEP) * (time_limit as usize + self.world.steps);
         self.disconnect_the_unreachable()?;
         self.settle()?;
         let checker = &mut self.world.checker;
@@ -149,7 +152,7 @@ impl<'a> Recovery<'a> {
             let next_timer = self.next_timer().map_or(0.0, |(_, due)| due);
             let until = next_timer.max(self.now + (self.now / 4.0).max(2.0));
             self.wait(until, time_limit)?;
-            if self.acknowledged().is_some() {
+            if self.latest_acknowledged_write().is_some() {
                 self.read()?;
                 if self.missing_progress().is_none() {
                     return self.retry_reads();
@@ -160,8 +163,8 @@ impl<'a> Recovery<'a> {
     }
 
     /// Says what the cluster has failed to do so far, if anything.
-    fn stall(&self) -> Option<String> {
-        let except = Fault::exception(self.lasting);
+    fn describe_stall(&self) -> Option<String> {
+        let except = Fault::exception_clause(self.lasting);
         let steps = grouped(self.taken.len());
         Some(format!(
             "The faults have ended{except}, and {steps} steps later {}",
@@ -176,7 +179,11 @@ impl<'a> Recovery<'a> {
     /// Ends the lasting fault. The replicas that it has cut off are asked for the newest key before they hear
     /// any news, since a deposed leader may serve only one stale read.
     fn heal(&mut self) -> Result<(), Violation> {
-        let Some(fault) = self.lasting.take().filter(|_| self.acknowledged().is_some()) else {
+        let Some(fault) = self
+            .lasting
+            .take()
+            .filter(|_| self.latest_acknowledged_write().is_some())
+        else {
             return Ok(());
         };
         self.present = self.world.nodes().collect();
@@ -244,7 +251,7 @@ impl<'a> Recovery<'a> {
         nodes.sort_by_key(|node| std::cmp::Reverse(self.world.replica(*node).leads()));
         for node in nodes {
             self.put_at(node, level)?;
-            if self.acknowledged() == Some(self.world.checker.latest_write()) {
+            if self.latest_acknowledged_write() == Some(self.world.checker.latest_write()) {
                 break;
             }
         }
@@ -285,9 +292,9 @@ impl<'a> Recovery<'a> {
         Ok(())
     }
 
-    /// Syncs records and delivers messages, until none are left or `WAVES_MAX` rounds have passed.
+    /// Syncs records and delivers messages, until none are left or `DELIVERY_ROUNDS_MAX` rounds have passed.
     fn settle(&mut self) -> Result<(), Violation> {
-        for _ in 0..WAVES_MAX {
+        for _ in 0..DELIVERY_ROUNDS_MAX {
             while let Some(step) = self.world.reconnection(|node, peer| self.reaches(node, peer)) {
                 self.take(step)?;
             }
@@ -317,7 +324,7 @@ impl<'a> Recovery<'a> {
                 if self.is_over() {
                     break;
                 }
-                if self.world.is_early(letter) {
+                if self.world.is_on_unaccepted_connection(letter) {
                     self.take(Action::Disconnect {
                         node: letter.to,
                         peer: letter.from,
@@ -356,7 +363,7 @@ impl<'a> Recovery<'a> {
                 let deadline = running.unwrap_or_else(|| {
                     let declared = self.world.setup.offers.duration(timer);
                     let growth = if declared > 1.0 {
-                        self.now / GROWTH_BEATS
+                        self.now / TIMER_GROWTH_BEATS
                     } else {
                         0.0
                     };
@@ -381,7 +388,7 @@ impl<'a> Recovery<'a> {
     }
 
     /// The id of the latest acknowledged write of this recovery.
-    fn acknowledged(&self) -> Option<u16> {
+    fn latest_acknowledged_write(&self) -> Option<u16> {
         let new = self
             .world
             .checker
@@ -395,7 +402,7 @@ impl<'a> Recovery<'a> {
 
     /// Describes the progress that is still missing, or returns `None` if the recovery is complete.
     fn missing_progress(&self) -> Option<String> {
-        let Some(id) = self.acknowledged() else {
+        let Some(id) = self.latest_acknowledged_write() else {
             return Some("no replica has acknowledged a new write".to_owned());
         };
         // A replica that cannot reach the leader need not get the write.

@@ -23,7 +23,7 @@ impl Cuts {
 
     /// Repairs all links. The messages that waited on a cut link are usually set aside, and otherwise can
     /// arrive now.
-    pub fn mend(&mut self, world: &mut World, rng: &mut Rng) {
+    pub fn heal_all(&mut self, world: &mut World, rng: &mut Rng) {
         let cuts = std::mem::take(self);
         if rng.below(4) > 0 {
             set_aside(world, |letter| !cuts.connects(letter.from, letter.to));
@@ -43,10 +43,10 @@ impl Cuts {
     }
 
     /// Isolates `node`, or cuts its link to one peer.
-    pub fn disturb(&mut self, world: &World, node: u8, rng: &mut Rng) {
+    pub fn isolate_or_cut_link(&mut self, world: &World, node: u8, rng: &mut Rng) {
         match rng.below(world.replicas.len() + 2).saturating_sub(2) {
             0 => self.isolate(world, node, node, rng),
-            distance => self.cut(node, world.after(node, distance), rng.below(3) > 0),
+            distance => self.cut(node, world.ring_successor(node, distance), rng.below(3) > 0),
         }
     }
 

@@ -5,16 +5,16 @@
 
 use super::Schedule;
 use super::situation::Moment;
-use crate::guarantees::world::{Letter, World};
+use crate::guarantees::world::{InFlightMessage, World};
 use std::collections::HashSet;
 
-/// On average, late messages arrive after one in this many elections, and after one in `AFTER_STEPS` other
-/// steps.
-const AFTER_ELECTIONS: usize = 2;
-const AFTER_STEPS: usize = 100;
+/// On average, late messages arrive after one in this many elections, and after one in
+/// `STEPS_PER_LATE_DELIVERY` other steps.
+const ELECTIONS_PER_LATE_DELIVERY: usize = 2;
+const STEPS_PER_LATE_DELIVERY: usize = 100;
 
 /// Sets aside the messages that are `chosen`, and drops those that they supersede.
-pub(super) fn set_aside(world: &mut World, chosen: impl Fn(&Letter) -> bool) {
+pub(super) fn set_aside(world: &mut World, chosen: impl Fn(&InFlightMessage) -> bool) {
     for letter in &mut world.network {
         letter.is_aside |= chosen(letter);
     }
@@ -26,9 +26,9 @@ pub(super) fn set_aside(world: &mut World, chosen: impl Fn(&Letter) -> bool) {
 }
 
 /// The numbers of the newest message of each kind on each link. `letters` must be ordered oldest first.
-fn newest_of_each_kind<'a>(letters: impl DoubleEndedIterator<Item = &'a Letter>) -> HashSet<usize> {
+fn newest_of_each_kind<'a>(letters: impl DoubleEndedIterator<Item = &'a InFlightMessage>) -> HashSet<usize> {
     let mut seen = HashSet::new();
-    let is_newest = |letter: &&Letter| seen.insert((letter.from, letter.to, letter.message.kind));
+    let is_newest = |letter: &&InFlightMessage| seen.insert((letter.from, letter.to, letter.message.kind));
     HashSet::from_iter(letters.rev().filter(is_newest).map(|letter| letter.number))
 }
 
@@ -37,16 +37,17 @@ impl Schedule {
     /// it has received.
     pub(super) fn plan_late_messages(&mut self, world: &World, node: u8, moment: Option<Moment>) {
         let rarity = match moment {
-            Some(Moment::Wins) => AFTER_ELECTIONS,
-            _ => AFTER_STEPS,
+            Some(Moment::Wins) => ELECTIONS_PER_LATE_DELIVERY,
+            _ => STEPS_PER_LATE_DELIVERY,
         };
         if self.rng.below(rarity) > 0 {
             return;
         }
-        let is_old = |letter: &&Letter| letter.to == node && (letter.is_aside || letter.is_delivered);
+        let is_old =
+            |letter: &&InFlightMessage| letter.to == node && (letter.is_aside || letter.is_delivered);
         let old = world.network.iter().filter(is_old);
         let newest = newest_of_each_kind(old.clone());
         let late = old.filter(|letter| newest.contains(&letter.number));
-        self.planned.extend(late.map(Letter::delivery));
+        self.planned.extend(late.map(InFlightMessage::delivery));
     }
 }

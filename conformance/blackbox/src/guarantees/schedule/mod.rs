@@ -63,9 +63,9 @@ pub struct Schedule {
     pulse: f64,
     /// The chance of a read after a step.
     curiosity: f64,
-    /// The leader that the walk keeps [busy](Schedule::load).
+    /// The leader that the walk keeps [busy](Schedule::put_leader_under_load).
     loaded: Option<u8>,
-    /// Whether the walk is [calm](Schedule::calm_down).
+    /// Whether the walk is [calm](Schedule::enter_calm_mode).
     pub is_calm: bool,
     ticks: usize,
 }
@@ -95,7 +95,7 @@ impl Schedule {
         let needs_calm =
             setup.changes_members() || !setup.offers.actions.is_empty() || setup.replicas > REPLICAS_MIN;
         match (last, schedule.rng.below(if needs_calm { 16 } else { 12 })) {
-            (_, 12..) => schedule.calm_down(world),
+            (_, 12..) => schedule.enter_calm_mode(world),
             (_, 0..6) => {
                 schedule.bias.held = 0.0;
                 schedule.loss /= 4.0;
@@ -104,7 +104,9 @@ impl Schedule {
             }
             (Some(node), 6 | 7) => schedule.inject_fault(world, node),
             (_, 8) => schedule.change_cuts(world),
-            (_, 9 | 10) if let Some(leader) = habits.leader() => schedule.load(world, leader),
+            (_, 9 | 10) if let Some(leader) = habits.leader() => {
+                schedule.put_leader_under_load(world, leader)
+            }
             _ => {}
         }
         schedule
@@ -114,19 +116,20 @@ impl Schedule {
     pub fn next(&mut self, world: &mut World, habits: &Habits) -> Action {
         self.bias.steps += 1;
         if self.doomed.is_some_and(|(_, step)| step <= self.bias.steps) {
-            self.crash_the_doomed();
+            self.plan_pending_crash();
         }
         while let Some(planned) = self.planned.pop_front() {
-            if let Some(action) = world.closest(&planned) {
+            if let Some(action) = world.closest_possible_step(&planned) {
                 return action;
             }
         }
         if !self.is_guided() && self.rng.below(50) == 0 {
             self.change_cuts(world);
         }
-        self.thin_out(world);
+        self.limit_messages_in_flight(world);
         loop {
-            let (choices, weights): (Vec<_>, Vec<_>) = self.choices(world, habits).into_iter().unzip();
+            let (choices, weights): (Vec<_>, Vec<_>) =
+                self.weighted_choices(world, habits).into_iter().unzip();
             match choices[self.rng.weighted(&weights)] {
                 Choice::Deliver(place) if self.rng.share() < self.loss => {
                     let number = world.network[place].number;
@@ -142,7 +145,13 @@ impl Schedule {
     }
 
     /// Plans the steps that should follow `action`, which has led to `world`.
-    pub fn react(&mut self, world: &mut World, habits: &Habits, action: &Action, moment: Option<Moment>) {
+    pub fn plan_follow_up(
+        &mut self,
+        world: &mut World,
+        habits: &Habits,
+        action: &Action,
+        moment: Option<Moment>,
+    ) {
         let node = action.node();
         let answer = world.replica(node).answer();
         let is_silent = answer.is_some_and(|answer| answer.messages.is_empty() && answer.records.is_empty());
@@ -194,21 +203,21 @@ impl Schedule {
         } else if self.rng.share() < curiosity {
             self.planned.push_back(Action::Read { node, key: None });
         }
-        self.go_on_with_turn(world, habits, action, moment);
+        self.continue_turn(world, habits, action, moment);
     }
 
     /// Whether the last step was a timer tick without output, or one of several syncs for one state change.
     /// Such steps do not count towards a walk's length, so nodes that need many of them are searched equally
     /// deep.
-    pub fn is_waiting(&self, moment: Option<Moment>) -> bool {
+    pub fn was_idle_step(&self, moment: Option<Moment>) -> bool {
         self.ticks > 0 || moment == Some(Moment::BetweenSyncs)
     }
 
     /// Keeps the `leader` busy, and cuts off a follower. Nothing else fails, but replies are slow, so several
     /// appends are in flight.
-    fn load(&mut self, world: &mut World, leader: u8) {
-        let follower = self.peer_of(world, leader);
-        self.cuts.mend(world, &mut self.rng);
+    fn put_leader_under_load(&mut self, world: &mut World, leader: u8) {
+        let follower = self.random_peer(world, leader);
+        self.cuts.heal_all(world, &mut self.rng);
         self.cuts.isolate(world, follower, leader, &mut self.rng);
         self.loaded = Some(leader);
         self.avoid_faults();
@@ -217,7 +226,7 @@ impl Schedule {
 
     /// Makes faults rare, so that membership changes, the node's own actions and the commits of a large
     /// cluster can complete. Later walks inject faults into the resulting states.
-    fn calm_down(&mut self, world: &mut World) {
+    fn enter_calm_mode(&mut self, world: &mut World) {
         self.change_cuts(world);
         self.avoid_faults();
         self.is_calm = true;
@@ -245,13 +254,13 @@ impl Schedule {
             self.plan_crash(world, node);
         }
         if fault > 0 {
-            self.cuts.mend(world, &mut self.rng);
-            self.cuts.disturb(world, node, &mut self.rng);
+            self.cuts.heal_all(world, &mut self.rng);
+            self.cuts.isolate_or_cut_link(world, node, &mut self.rng);
         }
     }
 
-    fn peer_of(&mut self, world: &World, node: u8) -> u8 {
-        world.after(node, 1 + self.rng.below(world.replicas.len() - 1))
+    fn random_peer(&mut self, world: &World, node: u8) -> u8 {
+        world.ring_successor(node, 1 + self.rng.below(world.replicas.len() - 1))
     }
 
     fn plan_crash(&mut self, world: &World, node: u8) {
@@ -259,7 +268,7 @@ impl Schedule {
         self.planned.push_back(crash);
     }
 
-    fn crash_the_doomed(&mut self) {
+    fn plan_pending_crash(&mut self) {
         self.planned.extend(
             self.doomed
                 .take()
@@ -268,17 +277,17 @@ impl Schedule {
     }
 
     fn change_cuts(&mut self, world: &mut World) {
-        self.cuts.mend(world, &mut self.rng);
+        self.cuts.heal_all(world, &mut self.rng);
         if let Some(node) = world.nodes().nth(self.rng.below(world.replicas.len() + 2)) {
-            self.cuts.disturb(world, node, &mut self.rng);
+            self.cuts.isolate_or_cut_link(world, node, &mut self.rng);
         }
     }
 
     /// Sets messages aside until few enough are in flight. Prefers messages that were already delivered.
-    fn thin_out(&mut self, world: &mut World) {
+    fn limit_messages_in_flight(&mut self, world: &mut World) {
         loop {
             let on_their_way = Vec::from_iter(world.network.iter().filter(|letter| !letter.is_aside));
-            if on_their_way.len() <= world.scaled(IN_FLIGHT_MAX) {
+            if on_their_way.len() <= world.scale_to_cluster(IN_FLIGHT_MAX) {
                 return;
             }
             let drawn = [0; 3].map(|_| self.rng.one_of(&on_their_way));

@@ -158,7 +158,7 @@ impl Habits {
 
     /// A digest of the kind of the last step of `node`. `None` until a write has been acknowledged or a read
     /// has revealed an entry, because nothing can be lost before that.
-    pub fn last_step(&self, world: &World, node: u8) -> Option<u64> {
+    pub fn last_step_digest(&self, world: &World, node: u8) -> Option<u64> {
         let habit = &self.replicas[usize::from(node)];
         let has_stake = self.revealed > 0 || world.checker.has_acknowledged();
         has_stake.then_some(mix([habit.recent[2], u64::from(habit.seems_to_lead)]))
@@ -166,7 +166,7 @@ impl Habits {
 
     /// Two digests of the situation after a step of `node`: one of that replica's recent steps, and one of
     /// the status of all replicas.
-    pub fn situations(&self, world: &World, node: u8) -> [u64; 2] {
+    pub fn situation_digests(&self, world: &World, node: u8) -> [u64; 2] {
         let index = |node: u8| world.checker.views[usize::from(node)].at.map_or(0, |at| at.index);
         let standing = |node: u8| {
             let habit = &self.replicas[usize::from(node)];

@@ -12,8 +12,8 @@ const TURN_STEPS: [usize; 5] = [16, 24, 32, 48, 80];
 /// A turn ends once its replica has campaigned more than this many times.
 const CAMPAIGNS_MAX: usize = 4;
 
-/// A leader [comes back](Schedule::come_back) at one in this many opportunities.
-const COMEBACKS: usize = 6;
+/// A leader [comes back](Schedule::crash_and_reelect) at one in this many opportunities.
+const REELECTION_EVERY: usize = 6;
 
 /// A part of a walk in which only one replica may start an election. The previous leader is usually cut off.
 pub struct Turn {
@@ -31,8 +31,8 @@ impl Schedule {
             .last_to_lead()
             .unwrap_or_else(|| self.rng.below(count) as u8);
         // Each peer is three times as likely as the same replica again.
-        let node = world.after(before, self.rng.below(3 * count - 2).div_ceil(3));
-        let other = self.peer_of(world, node);
+        let node = world.ring_successor(before, self.rng.below(3 * count - 2).div_ceil(3));
+        let other = self.random_peer(world, node);
         let voter = world.nodes().find(|voter| ![before, node].contains(voter));
         let voter = voter.expect("there are at least three replicas");
         // Sometimes crash a voter of the previous turn: its leader, or a third replica. Both must remember
@@ -42,7 +42,7 @@ impl Schedule {
             2 if node != before => Some(before),
             _ => None,
         };
-        self.cuts.mend(world, &mut self.rng);
+        self.cuts.heal_all(world, &mut self.rng);
         match self.rng.below(8) {
             0 => {}
             _ if crashing == Some(before) => self.cuts.isolate(world, voter, node, &mut self.rng),
@@ -64,7 +64,7 @@ impl Schedule {
             self.planned
                 .extend(super::change_members(world, before, &mut self.rng));
         }
-        self.crash_the_doomed();
+        self.plan_pending_crash();
         if let Some(crashing) = crashing {
             self.plan_crash(world, crashing);
         }
@@ -82,27 +82,27 @@ impl Schedule {
         self.turn = Some(Turn {
             node,
             until: moments.get(self.rng.below(moments.len() + 2)).copied(),
-            steps: world.scaled(self.rng.one_of(&TURN_STEPS)),
+            steps: world.scale_to_cluster(self.rng.one_of(&TURN_STEPS)),
             campaigns: 0,
         });
     }
 
     /// Crashes the leader `node`, which loses records that `peer` may just have acknowledged, and lets it
     /// lead again without that peer. Its log is then shorter, so the peer's late messages no longer match it.
-    fn come_back(&mut self, world: &mut World, node: u8, peer: u8) {
-        self.cuts.mend(world, &mut self.rng);
+    fn crash_and_reelect(&mut self, world: &mut World, node: u8, peer: u8) {
+        self.cuts.heal_all(world, &mut self.rng);
         self.cuts.isolate(world, peer, node, &mut self.rng);
         self.doomed = None;
         self.planned.push_back(Action::Crash { node, keep: 0 });
         self.turn = Some(Turn {
             node,
             until: None,
-            steps: world.scaled(self.rng.one_of(&TURN_STEPS)),
+            steps: world.scale_to_cluster(self.rng.one_of(&TURN_STEPS)),
             campaigns: 0,
         });
     }
 
-    pub(super) fn go_on_with_turn(
+    pub(super) fn continue_turn(
         &mut self,
         world: &mut World,
         habits: &Habits,
@@ -113,9 +113,9 @@ impl Schedule {
             && world.replica(*to).unsynced() > 0
             && self.loaded.is_none()
             && !self.is_calm
-            && self.rng.below(COMEBACKS) == 0
+            && self.rng.below(REELECTION_EVERY) == 0
         {
-            return self.come_back(world, *to, *from);
+            return self.crash_and_reelect(world, *to, *from);
         }
         let Some(turn) = &mut self.turn else { return };
         let node = turn.node;

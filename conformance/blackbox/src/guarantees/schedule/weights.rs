@@ -18,7 +18,7 @@ const CRASH: u64 = 12;
 const SHORT_TIMER: u64 = 13;
 const LONG_TIMER: u64 = 14;
 /// The kind of the first action that the node offers. Its other actions get the following numbers.
-const FIRST_NAMED: u64 = 15;
+const FIRST_OFFERED_ACTION: u64 = 15;
 const ANY_NODE: u64 = u64::MAX;
 
 // The weights. The next message on a link has the weight 1. Each walk also halves each kind a few times.
@@ -70,8 +70,8 @@ pub enum Choice {
 }
 
 impl Schedule {
-    pub(super) fn choices(&self, world: &World, habits: &Habits) -> Vec<(Choice, f64)> {
-        let mut choices = self.deliveries(world);
+    pub(super) fn weighted_choices(&self, world: &World, habits: &Habits) -> Vec<(Choice, f64)> {
+        let mut choices = self.weighted_deliveries(world);
 
         let is_doomed = |node: u8| self.doomed.is_some_and(|(doomed, _)| doomed == node);
         for node in world
@@ -104,15 +104,15 @@ impl Schedule {
                     } else {
                         1.0
                     };
-                    haste.max(self.pulse) * audience * self.rare(SHORT_TIMER, node, 3)
+                    haste.max(self.pulse) * audience * self.biased_weight(SHORT_TIMER, node, 3)
                 } else {
                     haste * self.election_weight(world, habits, node)
                 };
                 choices.push((Choice::Timeout(node, place), weight));
             }
             let actions = world.setup.offers.actions.len();
-            for (place, kind) in (0..actions).zip(FIRST_NAMED..) {
-                let weight = haste.max(self.pulse) * self.rare(kind, node, 5) / (2 + actions) as f64;
+            for (place, kind) in (0..actions).zip(FIRST_OFFERED_ACTION..) {
+                let weight = haste.max(self.pulse) * self.biased_weight(kind, node, 5) / (2 + actions) as f64;
                 choices.push((Choice::Named(node, place), weight));
             }
             let is_replaced = habits.seems_to_lead(node) && habits.last_to_lead() != Some(node);
@@ -123,27 +123,30 @@ impl Schedule {
                 (false, _) => FOLLOWER_REQUEST_WEIGHT,
             };
             let demand = haste.max(self.pulse).max(REQUEST_WEIGHT_MIN) * demand;
-            choices.push((Choice::Put(node), demand * self.rare(PUT, node, 4)));
+            choices.push((Choice::Put(node), demand * self.biased_weight(PUT, node, 4)));
             if world.setup.changes_members() {
-                choices.push((Choice::Change(node), demand * self.rare(CHANGE, node, 5)));
+                choices.push((Choice::Change(node), demand * self.biased_weight(CHANGE, node, 5)));
             }
             let frailty = match self.turn {
                 Some(_) => TURN_CRASH_WEIGHT,
                 None if is_replaced => 1.0,
                 None => CRASH_WEIGHT,
             };
-            choices.push((Choice::Crash(node), haste * frailty * self.rare(CRASH, node, 4)));
+            choices.push((
+                Choice::Crash(node),
+                haste * frailty * self.biased_weight(CRASH, node, 4),
+            ));
         }
         choices
     }
 
     /// The weight of an action of this `kind` at `node`. It is 1, halved fewer than `times` times for the
     /// whole walk, and perhaps once more for this node.
-    fn rare(&self, kind: u64, node: u8, times: usize) -> f64 {
+    fn biased_weight(&self, kind: u64, node: u8, times: usize) -> f64 {
         if self.loaded.is_some() && [PUT, SHORT_TIMER].contains(&kind) {
             return LOAD_WEIGHT;
         }
-        if self.is_calm && (kind == CHANGE || kind >= FIRST_NAMED) {
+        if self.is_calm && (kind == CHANGE || kind >= FIRST_OFFERED_ACTION) {
             return 1.0;
         }
         self.bias.halved(kind, ANY_NODE, times) * self.bias.halved(kind, node.into(), 2)
@@ -158,13 +161,13 @@ impl Schedule {
             Some(turn) if turn.node == node => TURN_ELECTION_WEIGHT,
             Some(_) => HELD,
             None if is_led || self.cuts.isolates(world, node) => {
-                self.rare(LONG_TIMER, node, 4) * NEEDLESS_ELECTION_WEIGHT
+                self.biased_weight(LONG_TIMER, node, 4) * NEEDLESS_ELECTION_WEIGHT
             }
             None => self.bias.halved(LONG_TIMER, node.into(), 4),
         }
     }
 
-    fn deliveries(&self, world: &World) -> Vec<(Choice, f64)> {
+    fn weighted_deliveries(&self, world: &World) -> Vec<(Choice, f64)> {
         let mut choices = Vec::new();
         let mut has_earlier = [[false; REPLICAS_MAX]; REPLICAS_MAX];
         let letters = world.network.iter().enumerate();

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 
 /// What happens to a voter that is in both quorums.
 #[derive(Clone, Copy)]
-pub enum Upset {
+pub enum VoterFault {
     /// The voter restarts, perhaps after a custom action that the node declares, such as a compaction.
     Restart,
     /// Old messages of each kind arrive, the oldest last.
@@ -26,7 +26,7 @@ pub enum Upset {
 impl Script<'_> {
     /// Applies the fault `upset` to the voters from the leader's side of `partition`, and then lets a replica
     /// that was cut off campaign. Returns whether the fault could be applied.
-    pub fn challenge(&mut self, partition: &Partition, upset: Upset) -> Result<bool, Violation> {
+    pub fn challenge_leader(&mut self, partition: &Partition, upset: VoterFault) -> Result<bool, Violation> {
         // Usually move the old leader to the end, so that the voter in both quorums is one of its followers.
         let mut side = partition.side.clone();
         if self.chance(0.85) {
@@ -39,57 +39,57 @@ impl Script<'_> {
         let voters = &quorum[1..];
         self.withheld.clone_from(&partition.withheld);
         for &voter in voters.iter().filter(|node| side.contains(node)) {
-            if !self.upset(voter, &side, upset)? {
+            if !self.apply_voter_fault(voter, &side, upset)? {
                 return Ok(false);
             }
         }
         let has_won = match upset {
-            Upset::LateMessages if self.chance(0.3) => {
+            VoterFault::LateMessages if self.chance(0.3) => {
                 // Deliver old messages to the campaigning challenger, which must not count an earlier
                 // election's votes.
-                self.depose(challenger)?;
-                self.wake(challenger)?;
+                self.restart_if_leading(challenger)?;
+                self.fire_timers_until_send(challenger)?;
                 self.deliver_late(challenger)?;
                 self.leads(challenger)? || self.elect(challenger, voters)?
             }
-            Upset::TornElection(_) => {
+            VoterFault::TornElection(_) => {
                 // Campaign only once. Before a second attempt the voter would time out, and overwrite the
                 // half-written state on its disk.
-                self.depose(challenger)?;
+                self.restart_if_leading(challenger)?;
                 self.campaign(challenger, voters)?
             }
             _ => self.elect(challenger, voters)?,
         };
         if has_won {
-            self.serve(&quorum)?;
+            self.replicate_and_write(&quorum)?;
             quorum.iter().try_for_each(|node| self.read(*node))?;
-            self.exchange(&quorum, 3)?;
+            self.exchange_messages(&quorum, 3)?;
         }
         Ok(true)
     }
 
-    fn upset(&mut self, voter: u8, side: &[u8], upset: Upset) -> Result<bool, Violation> {
+    fn apply_voter_fault(&mut self, voter: u8, side: &[u8], upset: VoterFault) -> Result<bool, Violation> {
         match upset {
-            Upset::Restart => {
+            VoterFault::Restart => {
                 if self.chance(0.6) {
                     self.tear = Some((voter, self.rng.one_of(&[0, 0, 1, 2])));
-                    self.act(voter)?;
+                    self.take_offered_action(voter)?;
                     self.tear = None;
                 }
                 self.restart(voter)?;
             }
-            Upset::LateMessages => {
+            VoterFault::LateMessages => {
                 if !self.deliver_late(voter)? {
                     return Ok(false);
                 }
             }
-            Upset::TornElection(gaps) => {
+            VoterFault::TornElection(gaps) => {
                 let candidate = if self.chance(0.6) {
                     voter
                 } else {
                     self.rng.one_of(side)
                 };
-                self.depose(candidate)?;
+                self.restart_if_leading(candidate)?;
                 self.tear = Some((voter, gaps));
                 self.campaign(candidate, side)?;
                 return Ok(self.tear.take().is_none());

@@ -9,7 +9,7 @@ use crate::guarantees::recovery::fail_over;
 use crate::guarantees::violation::Violation;
 
 /// One leadership.
-struct Turn<'a> {
+struct Leadership<'a> {
     leader: u8,
     /// The peers that the leader reaches, each for `trips` round trips.
     audience: &'a [u8],
@@ -22,9 +22,9 @@ impl Script<'_> {
     /// Plays the leader changes of the Raft paper's figure 8 on a new cluster, until an election fails.
     /// Returns whether the script has reached the figure's last election, which a correct node may refuse.
     pub fn figure_eight(&mut self) -> Result<bool, Violation> {
-        let ([first, second], voters) = self.cast();
+        let ([first, second], voters) = self.draw_candidates_and_voters();
         let rng = &mut self.rng;
-        let turn = |leader, audience, trips, writes| Turn {
+        let turn = |leader, audience, trips, writes| Leadership {
             leader,
             audience,
             trips,
@@ -48,18 +48,18 @@ impl Script<'_> {
             if !self.elect(turn.leader, &voters)? {
                 return Ok(won >= 3);
             }
-            self.lead(turn)?;
+            self.play_leadership(turn)?;
         }
         fail_over(self.world, self.nodes, first, self.taken)?;
         Ok(true)
     }
 
-    fn lead(&mut self, turn: &Turn<'_>) -> Result<(), Violation> {
+    fn play_leadership(&mut self, turn: &Leadership<'_>) -> Result<(), Violation> {
         let node = turn.leader;
         for &peer in turn.audience {
             for _ in 0..turn.trips {
-                if self.world.due(&[node], peer).is_empty() {
-                    self.wake(node)?;
+                if self.world.pending_deliveries(&[node], peer).is_empty() {
+                    self.fire_timers_until_send(node)?;
                 }
                 self.round_trip(node, &[peer])?;
             }

@@ -15,7 +15,7 @@ mod figure_eight;
 mod partitions;
 mod phases;
 
-pub use challenge::Upset;
+pub use challenge::VoterFault;
 pub use duel::interludes;
 pub use partitions::Partition;
 
@@ -24,7 +24,7 @@ use super::answer::Outcome;
 use super::nodes::Nodes;
 use super::schedule::{TICKS_MAX, seems_to_lead};
 use super::violation::Violation;
-use super::world::{Letter, SYNCS_MAX, World};
+use super::world::{InFlightMessage, SYNCS_MAX, World};
 use katakv_model_search::mix::rng::Rng;
 
 /// The round trips of a campaign: a pre-vote, and a vote.
@@ -66,7 +66,7 @@ pub struct Script<'a> {
     /// Whether the suite can tell who leads, from the `leads` field of the node's answers or from its timers.
     sees_leader: bool,
     /// The messages that the script has taken out of the network. They may still arrive late.
-    withheld: Vec<Letter>,
+    withheld: Vec<InFlightMessage>,
     /// A planned crash between two consecutive syncs: the replica, and how many such gaps it survives first.
     tear: Option<(u8, usize)>,
     /// A replica whose disk syncs nothing for now.
@@ -95,9 +95,9 @@ impl<'a> Script<'a> {
     }
 
     /// Draws two candidates. The other replicas are the voters.
-    fn cast(&mut self) -> ([u8; 2], Vec<u8>) {
+    fn draw_candidates_and_voters(&mut self) -> ([u8; 2], Vec<u8>) {
         let first = self.rng.below(self.world.replicas.len()) as u8;
-        let candidates = [first, self.world.after(first, 1)];
+        let candidates = [first, self.world.ring_successor(first, 1)];
         (candidates, self.others(&candidates))
     }
 
@@ -135,7 +135,7 @@ impl<'a> Script<'a> {
 
     /// Tries to elect `candidate` with the votes of `voters`. Returns whether it has won.
     fn elect(&mut self, candidate: u8, voters: &[u8]) -> Result<bool, Violation> {
-        self.depose(candidate)?;
+        self.restart_if_leading(candidate)?;
         if self.campaign(candidate, voters)? {
             return Ok(true);
         }
@@ -143,15 +143,15 @@ impl<'a> Script<'a> {
         // candidate its epoch.
         self.withhold(|_| true);
         for &voter in voters {
-            self.depose(voter)?;
-            self.wake(voter)?;
+            self.restart_if_leading(voter)?;
+            self.fire_timers_until_send(voter)?;
             self.deliver(voter, candidate, ALL)?;
         }
         self.campaign(candidate, voters)
     }
 
     /// Restarts `node` if it may still lead. A leader that was cut off has not heard of its successor.
-    fn depose(&mut self, node: u8) -> Result<(), Violation> {
+    fn restart_if_leading(&mut self, node: u8) -> Result<(), Violation> {
         if !self.sees_leader || seems_to_lead(self.world, node) {
             self.restart(node)?;
         }
@@ -162,7 +162,7 @@ impl<'a> Script<'a> {
     /// only the `voters` hear of the election.
     fn campaign(&mut self, candidate: u8, voters: &[u8]) -> Result<bool, Violation> {
         self.withhold(|_| true);
-        self.wake(candidate)?;
+        self.fire_timers_until_send(candidate)?;
         for _ in 0..CAMPAIGN_TRIPS {
             self.withhold(|letter| letter.to != candidate && !voters.contains(&letter.to));
             self.round_trip(candidate, voters)?;
@@ -173,7 +173,7 @@ impl<'a> Script<'a> {
         Ok(false)
     }
 
-    fn withhold(&mut self, chosen: impl Fn(&Letter) -> bool) {
+    fn withhold(&mut self, chosen: impl Fn(&InFlightMessage) -> bool) {
         self.withheld
             .extend(self.world.network.extract_if(.., |letter| chosen(letter)));
     }
@@ -181,7 +181,7 @@ impl<'a> Script<'a> {
     /// Fires the timers of `node` until it sends something. A single message from a follower counts only if
     /// the follower has also written a record. Otherwise the message may be a retry, and not the start of a
     /// campaign.
-    fn wake(&mut self, node: u8) -> Result<(), Violation> {
+    fn fire_timers_until_send(&mut self, node: u8) -> Result<(), Violation> {
         while let Some(step) = self.world.reconnection(|_, _| true) {
             self.step(&step)?;
         }
@@ -221,7 +221,7 @@ impl<'a> Script<'a> {
     }
 
     fn deliver(&mut self, from: u8, to: u8, count: usize) -> Result<(), Violation> {
-        let due = self.world.due(&[from], to);
+        let due = self.world.pending_deliveries(&[from], to);
         due.iter()
             .take(count)
             .try_for_each(|delivery| self.step(delivery))

@@ -6,7 +6,7 @@ use super::Script;
 use crate::guarantees::action::Action;
 use crate::guarantees::offers::Reads;
 use crate::guarantees::violation::Violation;
-use crate::guarantees::world::Letter;
+use crate::guarantees::world::InFlightMessage;
 
 /// The most round trips before the leader's next timeout. Some protocols would never stop sending.
 const TRIPS_MAX: usize = 16;
@@ -23,7 +23,7 @@ pub struct Partition {
     /// The leader, and then the replicas that it has reached.
     pub(super) side: Vec<u8>,
     /// The messages that may still arrive late.
-    pub(super) withheld: Vec<Letter>,
+    pub(super) withheld: Vec<InFlightMessage>,
     /// Whether the leader has acknowledged a write while a replica was cut off.
     pub has_served: bool,
     /// Whether the leader has just replaced another one.
@@ -73,17 +73,17 @@ impl Script<'_> {
         }
         let side = [&[leader], &peers[..]].concat();
         let has_served = if self.chance(0.8) {
-            self.serve(&side)?
+            self.replicate_and_write(&side)?
         } else {
             // The partition ends while the followers are catching up.
             let trips = self.rng.below(5);
-            self.exchange(&side, trips)?;
+            self.exchange_messages(&side, trips)?;
             false
         };
         self.read_at_leader(&side, has_served)?;
         for &node in &side {
             if self.chance(0.4) {
-                self.act(node)?;
+                self.take_offered_action(node)?;
             }
         }
         Ok(Partition {
@@ -104,7 +104,7 @@ impl Script<'_> {
         self.step(&Action::Read { node: side[0], key })?;
         if is_costly || (has_served && self.chance(0.5)) {
             // The followers learn of the commit, and a linearizable read completes.
-            self.exchange(side, TRIPS_MAX)?;
+            self.exchange_messages(side, TRIPS_MAX)?;
         }
         Ok(())
     }
@@ -156,7 +156,7 @@ impl Script<'_> {
         let node = if self.chance(0.7) { side[0] } else { side[1] };
         self.stalled = Some(node);
         self.write(side[0], 3)?;
-        self.exchange(side, TRIPS_MAX)?;
+        self.exchange_messages(side, TRIPS_MAX)?;
         self.stalled = None;
         self.restart(node)
     }
@@ -164,17 +164,17 @@ impl Script<'_> {
     /// Lets the leader, `side[0]`, bring its side up to date and take a write. Returns whether it has
     /// acknowledged one. Stops early after a crash between two syncs, so that the leader does not repair the
     /// damaged replica.
-    pub(super) fn serve(&mut self, side: &[u8]) -> Result<bool, Violation> {
+    pub(super) fn replicate_and_write(&mut self, side: &[u8]) -> Result<bool, Violation> {
         let leader = side[0];
         let earlier = self.world.checker.latest_write();
         for beat in 0..HEARTBEATS_MAX {
             if beat == 0 && self.is_lossy() && self.chance(0.5) {
                 // Withhold the leader's messages, so that it has to retransmit. The originals may arrive much
                 // later.
-                self.wake(leader)?;
+                self.fire_timers_until_send(leader)?;
                 self.withhold(|letter| letter.from == leader);
             }
-            if !self.exchange(side, TRIPS_MAX)? {
+            if !self.exchange_messages(side, TRIPS_MAX)? {
                 break;
             }
             // Send a new write on every other heartbeat: the leader may have refused the last one, or may
@@ -182,7 +182,7 @@ impl Script<'_> {
             if beat % 2 == 0 {
                 self.write(leader, 1)?;
             }
-            if !self.exchange(side, TRIPS_MAX)? {
+            if !self.exchange_messages(side, TRIPS_MAX)? {
                 break;
             }
             let mut new = self.world.checker.writes.range(earlier + 1..);
@@ -198,18 +198,23 @@ impl Script<'_> {
 
     /// Delivers the messages within `side`, for up to this many round `trips`. If the leader has none for a
     /// follower, its timer fires first. Returns false if a crash between two syncs has ended the exchange.
-    pub(super) fn exchange(&mut self, side: &[u8], trips: usize) -> Result<bool, Violation> {
+    pub(super) fn exchange_messages(&mut self, side: &[u8], trips: usize) -> Result<bool, Violation> {
         let is_doomed = self.tear.is_some();
         if side[1..]
             .iter()
-            .any(|peer| self.world.due(side, *peer).is_empty())
+            .any(|peer| self.world.pending_deliveries(side, *peer).is_empty())
         {
-            self.wake(side[0])?;
+            self.fire_timers_until_send(side[0])?;
         }
-        let steps_max = self.world.steps + self.world.scaled(EXCHANGE_STEPS_MAX);
+        let steps_max = self.world.steps + self.world.scale_to_cluster(EXCHANGE_STEPS_MAX);
         for &node in side.iter().rev().cycle().take(trips * side.len()) {
             let steps_left = steps_max.saturating_sub(self.world.steps);
-            for delivery in self.world.due(side, node).into_iter().take(steps_left) {
+            for delivery in self
+                .world
+                .pending_deliveries(side, node)
+                .into_iter()
+                .take(steps_left)
+            {
                 self.step(&delivery)?;
                 if is_doomed && self.tear.is_none() {
                     return Ok(false);
@@ -220,7 +225,7 @@ impl Script<'_> {
     }
 
     /// Tells `node` to take one of the actions that it offers.
-    pub(super) fn act(&mut self, node: u8) -> Result<(), Violation> {
+    pub(super) fn take_offered_action(&mut self, node: u8) -> Result<(), Violation> {
         let actions = &self.world.setup.offers.actions;
         if actions.is_empty() {
             return Ok(());

@@ -8,7 +8,7 @@ use super::Script;
 use crate::guarantees::action::Action;
 use crate::guarantees::schedule::{change_members, seems_to_lead};
 use crate::guarantees::violation::Violation;
-use crate::guarantees::world::{Letter, SYNCS_MAX};
+use crate::guarantees::world::{InFlightMessage, SYNCS_MAX};
 use std::collections::HashMap;
 
 /// A phase ends after this many steps, even if the replicas multiply their messages.
@@ -50,7 +50,7 @@ struct Swarm {
 
 impl Script<'_> {
     /// Plays a few phases on a new cluster. Returns the replicas that were connected in the last one.
-    pub fn phases(&mut self) -> Result<Vec<u8>, Violation> {
+    pub fn play_random_phases(&mut self) -> Result<Vec<u8>, Violation> {
         let offers = &self.world.setup.offers;
         let mut events = vec![Event::Read, Event::Timeout, Event::Crash, Event::LateMessages];
         events.extend(offers.membership.then_some(Event::ChangeMembers));
@@ -73,7 +73,7 @@ impl Script<'_> {
         let mut side = Vec::new();
         for _ in 0..self.rng.one_of(&[2, 3, 4, 6]) {
             side = self.next_side(&side);
-            self.phase(&mut swarm, &mut side)?;
+            self.play_phase(&mut swarm, &mut side)?;
         }
         Ok(side)
     }
@@ -98,11 +98,11 @@ impl Script<'_> {
         leaders.max_by_key(|node| self.world.replica(*node).leads())
     }
 
-    fn phase(&mut self, swarm: &mut Swarm, side: &mut [u8]) -> Result<(), Violation> {
+    fn play_phase(&mut self, swarm: &mut Swarm, side: &mut [u8]) -> Result<(), Violation> {
         // The backlog of half of the links is lost, or arrives only when the leader changes.
         let slow_links = self.rng.word();
         self.withhold(|letter| letter.is_delivered);
-        let is_slow = |letter: &mut Letter| slow_links >> (8 * letter.from + letter.to) & 1 == 1;
+        let is_slow = |letter: &mut InFlightMessage| slow_links >> (8 * letter.from + letter.to) & 1 == 1;
         let mut backlog = Vec::from_iter(self.world.network.extract_if(.., is_slow));
         let reorders = !self.world.setup.offers.links.keep_order() && self.chance(0.7);
         let first_leader = self.leader_of(side);
@@ -111,7 +111,7 @@ impl Script<'_> {
         }
         let slow = first_leader.filter(|_| self.chance(0.5)).unwrap_or(side[0]);
         self.stalled = self.chance(swarm.slow_disk).then_some(slow);
-        let steps_max = self.world.steps + self.world.scaled(PHASE_STEPS_MAX);
+        let steps_max = self.world.steps + self.world.scale_to_cluster(PHASE_STEPS_MAX);
         let mut waves = self.rng.below(swarm.waves_max + 1);
         for _ in 0..waves + ELECTION_WAVES_MAX {
             let is_led = !self.sees_leader || self.leader_of(side).is_some();
@@ -120,9 +120,9 @@ impl Script<'_> {
             }
             if is_led {
                 waves -= 1;
-                self.events(swarm, 0.15)?;
+                self.trigger_events(swarm, 0.15)?;
             }
-            self.wave(swarm, side, steps_max)?;
+            self.deliver_wave(swarm, side, steps_max)?;
             if self.chance(0.6) {
                 self.step(&Action::Sync {
                     node: slow,
@@ -137,17 +137,17 @@ impl Script<'_> {
         self.withheld.append(&mut backlog);
         for node in self.others(side) {
             if swarm.events.contains(&Event::Timeout) && self.chance(0.6) {
-                self.wake(node)?;
+                self.fire_timers_until_send(node)?;
             }
         }
         // The next partition interrupts whatever a leader begins now.
-        self.events(swarm, 0.7)?;
+        self.trigger_events(swarm, 0.7)?;
         self.stalled = None;
         self.sync(slow)
     }
 
     /// Triggers each enabled event at each leader with this `probability`, and more rarely at other replicas.
-    fn events(&mut self, swarm: &Swarm, probability: f64) -> Result<(), Violation> {
+    fn trigger_events(&mut self, swarm: &Swarm, probability: f64) -> Result<(), Violation> {
         for node in self.world.nodes() {
             let leads = seems_to_lead(self.world, node) || !self.sees_leader;
             if self.chance(if leads {
@@ -155,13 +155,13 @@ impl Script<'_> {
             } else {
                 0.01
             }) {
-                self.event(Event::Write, node)?;
+                self.trigger_event(Event::Write, node)?;
             }
             for &event in &swarm.events {
                 let is_fault = matches!(event, Event::Crash | Event::LateMessages);
                 let weight = if leads && !is_fault { 1.0 } else { 0.15 };
                 if self.chance(probability * weight) {
-                    self.event(event, node)?;
+                    self.trigger_event(event, node)?;
                 }
             }
         }
@@ -170,21 +170,28 @@ impl Script<'_> {
 
     /// Delivers the messages that are in flight within `side`. If there are none, the leader's timer fires
     /// first. Without a leader, the replicas campaign in turn.
-    fn wave(&mut self, swarm: &mut Swarm, side: &mut [u8], steps_max: usize) -> Result<(), Violation> {
+    fn deliver_wave(
+        &mut self,
+        swarm: &mut Swarm,
+        side: &mut [u8],
+        steps_max: usize,
+    ) -> Result<(), Violation> {
         while let Some(step) = self
             .world
             .reconnection(|node, peer| side.contains(&node) && side.contains(&peer))
         {
             self.step(&step)?;
         }
-        let mut due = side.iter().flat_map(|node| self.world.due(side, *node));
-        if !due.any(|delivery| self.world.place_of(&delivery).is_some()) {
-            self.wake(self.leader_of(side).unwrap_or(side[0]))?;
+        let mut due = side
+            .iter()
+            .flat_map(|node| self.world.pending_deliveries(side, *node));
+        if !due.any(|delivery| self.world.message_index(&delivery).is_some()) {
+            self.fire_timers_until_send(self.leader_of(side).unwrap_or(side[0]))?;
             side.rotate_left(usize::from(self.sees_leader));
         }
         for node in self.shuffled(side.to_vec()) {
-            for delivery in self.world.due(side, node) {
-                let Some(place) = self.world.place_of(&delivery) else {
+            for delivery in self.world.pending_deliveries(side, node) {
+                let Some(place) = self.world.message_index(&delivery) else {
                     continue;
                 };
                 let is_delayed = self.chance(swarm.delay);
@@ -195,7 +202,7 @@ impl Script<'_> {
                 if self.chance(swarm.loss) {
                     self.withheld.push(self.world.network.remove(place));
                 } else if !is_delayed {
-                    self.race(swarm, place)?;
+                    self.deliver_with_race(swarm, place)?;
                 }
             }
         }
@@ -204,7 +211,7 @@ impl Script<'_> {
 
     /// Delivers the message at the index `place` in the network. An event may occur before the receiver has
     /// synced.
-    fn race(&mut self, swarm: &mut Swarm, place: usize) -> Result<(), Violation> {
+    fn deliver_with_race(&mut self, swarm: &mut Swarm, place: usize) -> Result<(), Violation> {
         let letter = self.world.network[place].clone();
         let node = letter.to;
         let arrivals = swarm.arrivals.entry(letter.message.kind).or_default();
@@ -218,9 +225,9 @@ impl Script<'_> {
             if self.world.replica(node).unsynced() > 0 {
                 if self.chance(0.5) {
                     let event = self.rng.one_of(&swarm.events);
-                    self.event(event, node)?;
+                    self.trigger_event(event, node)?;
                 } else if self.chance(0.3) {
-                    self.event(Event::Write, node)?;
+                    self.trigger_event(Event::Write, node)?;
                 }
                 self.step(&Action::Sync { node, answers: 1 })?;
             }
@@ -229,7 +236,7 @@ impl Script<'_> {
         self.sync(node)
     }
 
-    fn event(&mut self, event: Event, node: u8) -> Result<(), Violation> {
+    fn trigger_event(&mut self, event: Event, node: u8) -> Result<(), Violation> {
         match event {
             Event::Write => {
                 let count = self.rng.one_of(&[1, 1, 1, 4]);
@@ -246,7 +253,7 @@ impl Script<'_> {
                 let key = key.filter(|_| self.world.setup.offers.has_fresh_reads());
                 self.step(&Action::Read { node, key })
             }
-            Event::Timeout => self.wake(node),
+            Event::Timeout => self.fire_timers_until_send(node),
             Event::Crash => self.restart(node),
             Event::LateMessages => self.deliver_late(node).map(drop),
             Event::ChangeMembers => {

@@ -14,7 +14,7 @@ use super::plan::Plan;
 use super::recovery::{Fault, SHORT_TIME_LIMIT, TIME_LIMIT, recover};
 use super::schedule::{Cuts, Habits, Schedule, seems_to_lead};
 use super::settings::Settings;
-use super::story::sentence;
+use super::story::describe_violation;
 use super::verdict::Effort;
 use super::violation::{Guarantee, Kind, Violation};
 use super::world::World;
@@ -29,13 +29,13 @@ use scenarios::Sequences;
 use std::fs;
 use std::sync::Arc;
 use std::time::Instant;
-use tries::Tries;
+use tries::BranchAttempts;
 
 /// The steps of the shortest round. Many short rounds find bugs that need particular limits sooner, but deep
 /// bugs need long rounds. So every second round gets twice as many steps, every fourth four times as many,
-/// and so on, up to `DOUBLINGS` times.
+/// and so on, up to `ROUND_DOUBLINGS_MAX` times.
 const ROUND_STEPS: usize = 1500;
-const DOUBLINGS: u32 = 4;
+const ROUND_DOUBLINGS_MAX: u32 = 4;
 
 /// The lengths of walks.
 const WALK_STEPS: [usize; 5] = [12, 24, 48, 48, 96];
@@ -43,11 +43,11 @@ const CALM_STEPS: usize = 120;
 
 /// A random walk takes at most this many times its planned number of steps. It can exceed the plan because
 /// idle timer ticks and repeated syncs are not counted.
-const STRETCH_MAX: usize = 3;
+const WALK_OVERRUN_FACTOR_MAX: usize = 3;
 
 /// The possible values of a round's maximum path length. Most bugs need few entries and epochs, and steps are
 /// cheap while logs are short.
-const DEPTHS: [usize; 8] = [60, 90, 90, 120, 120, 120, 200, 600];
+const PATH_LENGTH_LIMITS: [usize; 8] = [60, 90, 90, 120, 120, 120, 200, 600];
 
 /// One in this many walks ends with a recovery, which takes longer than most walks.
 const RECOVERY_EVERY: usize = 6;
@@ -57,32 +57,32 @@ const FINDINGS_MAX: usize = 10;
 
 /// The end of a path.
 #[derive(Clone)]
-struct End {
+struct PathTip {
     world: World,
     habits: Habits,
     cuts: Cuts,
     /// The index of the path's last step in `Round::taken`.
     step: Option<usize>,
-    /// The length of the path, without the steps that only [wait](Schedule::is_waiting).
+    /// The length of the path, without the steps that only [wait](Schedule::was_idle_step).
     depth: usize,
 }
 
-impl PathEnd for End {
+impl PathEnd for PathTip {
     fn cost(&self) -> (usize, usize) {
         (self.world.steps, 0)
     }
 }
 
 /// A path with the violation at its end.
-pub type Raised = Box<(Path, Violation)>;
+pub type PathWithViolation = Box<(Path, Violation)>;
 
 pub struct Search<'a> {
     plan: &'a Plan,
     pub nodes: Nodes,
     started: Instant,
     effort: Effort,
-    failovers: Tries,
-    splits: Tries,
+    failovers: BranchAttempts,
+    splits: BranchAttempts,
     /// How many recoveries could have had a lasting fault.
     fault_turn: usize,
     /// How many steps the search has spent on the guided scenarios of [`Sequences`].
@@ -100,8 +100,8 @@ impl<'a> Search<'a> {
             plan,
             nodes: Nodes::new(program),
             started: Instant::now(),
-            failovers: Tries::default(),
-            splits: Tries::default(),
+            failovers: BranchAttempts::default(),
+            splits: BranchAttempts::default(),
             fault_turn: 0,
             sequence_steps: 0,
             sees_leader: false,
@@ -115,7 +115,7 @@ impl<'a> Search<'a> {
     }
 
     /// Returns the processes, the effort, and all that was found. `last` has ended the search.
-    pub fn end(mut self, last: Option<Raised>) -> (Nodes, Effort, Vec<(Path, Violation)>) {
+    pub fn end(mut self, last: Option<PathWithViolation>) -> (Nodes, Effort, Vec<(Path, Violation)>) {
         self.nodes.budget.progress.clear();
         self.effort.steps = self.steps();
         self.effort.time = self.started.elapsed();
@@ -124,9 +124,9 @@ impl<'a> Search<'a> {
         (self.nodes, self.effort, self.found)
     }
 
-    pub fn run(&mut self, offers: &Offers) -> Result<(), Raised> {
+    pub fn run(&mut self, offers: &Offers) -> Result<(), PathWithViolation> {
         self.nodes.budget = Budget::new(Some("searching"), self.plan.steps, self.plan.time);
-        let Err(raised) = self.rounds(offers) else {
+        let Err(raised) = self.run_rounds(offers) else {
             return Ok(());
         };
         let (path, violation) = &*raised;
@@ -137,18 +137,18 @@ impl<'a> Search<'a> {
                 return Ok(());
             }
             Kind::NotDeterministic | Kind::CannotStart => {}
-            _ => self.announce(path, violation, ""),
+            _ => self.announce_finding(path, violation, ""),
         }
         Err(raised)
     }
 
-    fn rounds(&mut self, offers: &Offers) -> Result<(), Raised> {
+    fn run_rounds(&mut self, offers: &Offers) -> Result<(), PathWithViolation> {
         // First run twice without any fault. That gives the plainest error for a node that does not work at
         // all, or whose answers differ from process to process.
         let mut path = Path::new(&Setup::plain(offers, &self.plan.without), Vec::new());
         path.recovery = Some(offers.levels[0]);
         self.follow(&path, offers)?;
-        self.nodes.renew();
+        self.nodes.replace_processes();
         let world = self.follow(&path, offers)?;
         let leaders = world.nodes().filter(|node| seems_to_lead(&world, *node));
         self.sees_leader = !world.checker.leaders.is_empty() || leaders.count() == 1;
@@ -161,7 +161,7 @@ impl<'a> Search<'a> {
             }
             self.nodes.forget();
             let mut rng = Rng::new([self.plan.seed, first + round]);
-            let steps = ROUND_STEPS << round.trailing_zeros().min(DOUBLINGS);
+            let steps = ROUND_STEPS << round.trailing_zeros().min(ROUND_DOUBLINGS_MAX);
             let setup = Setup {
                 seed: rng.word() as u32,
                 replicas: settings.next_size(steps),
@@ -173,7 +173,7 @@ impl<'a> Search<'a> {
         Ok(())
     }
 
-    pub fn replay(&mut self, mut path: Path, offers: &Offers) -> Result<(), Raised> {
+    pub fn replay(&mut self, mut path: Path, offers: &Offers) -> Result<(), PathWithViolation> {
         self.nodes.budget.stage = Some("replaying");
         path.without.extend(&self.plan.without);
         self.effort.without.clone_from(&path.without);
@@ -186,26 +186,26 @@ impl<'a> Search<'a> {
         let times = if offers.deterministic { 1 } else { REPLAYS };
         for time in 0..times {
             if time > 0 {
-                self.nodes.renew();
+                self.nodes.replace_processes();
             }
             self.follow(&path, offers)?;
             if !self.effort.skipped.is_empty() || self.effort.renamed.is_some() {
                 let renamed = path.replay_renamed(&mut self.nodes, offers, TIME_LIMIT);
                 if renamed.violation.is_some() {
-                    self.note(renamed)?;
+                    self.count_replay(renamed)?;
                 }
             }
         }
         Ok(())
     }
 
-    fn follow(&mut self, path: &Path, offers: &Offers) -> Result<World, Raised> {
+    fn follow(&mut self, path: &Path, offers: &Offers) -> Result<World, PathWithViolation> {
         let replayed = path.replay(&mut self.nodes, offers, TIME_LIMIT);
-        self.note(replayed)
+        self.count_replay(replayed)
     }
 
     /// Counts the effort of a replay, and returns its violation as an error.
-    fn note(&mut self, mut replayed: Replayed) -> Result<World, Raised> {
+    fn count_replay(&mut self, mut replayed: Replayed) -> Result<World, PathWithViolation> {
         self.effort.collect(&mut replayed.world);
         if let Some((count, _)) = &mut self.effort.replayed {
             *count = replayed.unchanged;
@@ -229,14 +229,18 @@ impl<'a> Search<'a> {
     /// Decides whether the search continues after `outcome`. A differing answer from a node that is known to
     /// be nondeterministic is only counted. Another violation is recorded if the search can go on, and
     /// otherwise returned.
-    fn continue_after(&mut self, outcome: Result<(), Raised>) -> Result<(), Raised> {
+    fn continue_after(&mut self, outcome: Result<(), PathWithViolation>) -> Result<(), PathWithViolation> {
         let Err(raised) = outcome else { return Ok(()) };
         let (path, violation) = &*raised;
-        if self.nodes.expects(violation) {
+        if self.nodes.is_expected_divergence(violation) {
             self.effort.diverged += 1;
             return Ok(());
         }
-        if self.found.iter().any(|(_, known)| known.is_like(violation)) {
+        if self
+            .found
+            .iter()
+            .any(|(_, known)| known.is_same_finding(violation))
+        {
             return Ok(());
         }
         // Each further hang would cost the whole timeout, and the other kinds make all results doubtful.
@@ -244,14 +248,14 @@ impl<'a> Search<'a> {
         if !is_harmless || !self.plan.keeps_going || self.found.len() + 1 == FINDINGS_MAX {
             return Err(raised);
         }
-        self.announce(path, violation, ", and the search goes on");
+        self.announce_finding(path, violation, ", and the search goes on");
         self.found.push(*raised);
         Ok(())
     }
 
     /// Names a finding and saves its path before it is shrunk, so that Ctrl-C or a time limit cannot erase it.
-    fn announce(&mut self, path: &Path, violation: &Violation, next: &str) {
-        let summary = sentence(violation);
+    fn announce_finding(&mut self, path: &Path, violation: &Violation, next: &str) {
+        let summary = describe_violation(violation);
         if let Some(dir) = &self.plan.output {
             let file = dir.join(file_stem(self.found.len())).with_extension("json");
             // Ignore a failure here. The final report writes the file again, and reports any error.
@@ -267,8 +271,8 @@ impl<'a> Search<'a> {
     }
 
     /// Starts a new execution on empty disks.
-    fn start(&mut self, setup: &Arc<Setup>) -> Result<End, Raised> {
-        let mut start = End {
+    fn start(&mut self, setup: &Arc<Setup>) -> Result<PathTip, PathWithViolation> {
+        let mut start = PathTip {
             world: World::new(Arc::clone(setup)),
             habits: Habits::default(),
             cuts: Cuts::default(),
@@ -287,20 +291,20 @@ impl<'a> Search<'a> {
         rng: &mut Rng,
         steps: usize,
         sequences: &mut Sequences,
-    ) -> Result<(), Raised> {
+    ) -> Result<(), PathWithViolation> {
         self.effort.rounds += 1;
-        self.open_round(setup)?;
+        self.play_opening_scenarios(setup)?;
         let start = self.start(setup)?;
         // Allow longer paths if the members change, to reach bugs that follow a change.
         let phases = if start.world.setup.changes_members() { 2 } else { 1 };
         let mut round = Round {
-            depth: phases * start.world.scaled(rng.one_of(&DEPTHS)),
+            depth: phases * start.world.scale_to_cluster(rng.one_of(&PATH_LENGTH_LIMITS)),
             archive: Archive::default(),
             taken: Vec::new(),
         };
         let resized = self.try_resize(&round, &start);
         self.continue_after(resized)?;
-        while round.taken.len() < steps && self.goes_on() && !self.nodes.is_full() {
+        while round.taken.len() < steps && self.goes_on() && !self.nodes.is_cache_full() {
             let mut end = match round.archive.draw(rng) {
                 Some(end) => end.clone(),
                 None => self.start(setup)?,
@@ -315,7 +319,7 @@ impl<'a> Search<'a> {
         Ok(())
     }
 
-    fn walk(&mut self, round: &mut Round, end: &mut End, rng: &mut Rng) -> Result<(), Raised> {
+    fn walk(&mut self, round: &mut Round, end: &mut PathTip, rng: &mut Rng) -> Result<(), PathWithViolation> {
         self.effort.walks += 1;
         let last = end.step.map(|step| round.taken[step].1.node());
         let mut schedule = Schedule::new(
@@ -332,7 +336,7 @@ impl<'a> Search<'a> {
         };
         let length = rng.one_of(&WALK_STEPS).max(steps_min);
         let goal = end.depth + length;
-        let steps_max = end.world.steps + STRETCH_MAX * length;
+        let steps_max = end.world.steps + WALK_OVERRUN_FACTOR_MAX * length;
         while end.depth < goal && end.world.steps < steps_max {
             let action = schedule.next(&mut end.world, &end.habits);
             round.extend(end, action.clone());
@@ -344,12 +348,12 @@ impl<'a> Search<'a> {
             self.try_branches(round, end, &action, moment)?;
             if end.depth < round.depth {
                 end.cuts = schedule.cuts;
-                for situation in end.habits.situations(&end.world, action.node()) {
+                for situation in end.habits.situation_digests(&end.world, action.node()) {
                     round.archive.add(situation, end);
                 }
             }
-            schedule.react(&mut end.world, &end.habits, &action, moment);
-            end.depth += usize::from(!schedule.is_waiting(moment));
+            schedule.plan_follow_up(&mut end.world, &end.habits, &action, moment);
+            end.depth += usize::from(!schedule.was_idle_step(moment));
         }
         Ok(())
     }
@@ -358,9 +362,9 @@ impl<'a> Search<'a> {
     fn branch(
         &mut self,
         round: &Round,
-        end: &End,
+        end: &PathTip,
         run: impl FnOnce(&mut World, &mut Nodes, &mut Vec<Action>) -> Result<(), Violation>,
-    ) -> Result<(), Raised> {
+    ) -> Result<(), PathWithViolation> {
         let mut world = end.world.clone();
         let mut steps = Vec::new();
         let outcome = run(&mut world, &mut self.nodes, &mut steps);
@@ -389,8 +393,8 @@ impl<'a> Search<'a> {
         self.fault_turn += 1;
         // Shift the replica by one with each cycle through the four faults, so that each replica gets each
         // fault.
-        let one = world.after(0, turn / 4 + turn % 4);
-        let pair = [one, world.after(one, 1)];
+        let one = world.ring_successor(0, turn / 4 + turn % 4);
+        let pair = [one, world.ring_successor(one, 1)];
         let minority = Some(Fault::BothAway(pair)).filter(|fault| fault.leaves_quorum(world));
         let faults = [
             minority.or(Some(Fault::Away(one))),
@@ -398,10 +402,10 @@ impl<'a> Search<'a> {
             None,
             None,
         ];
-        faults[turn % faults.len()].filter(|fault| fault.may_last(world))
+        faults[turn % faults.len()].filter(|fault| fault.allows_progress(world))
     }
 
-    fn recover(&mut self, round: &Round, end: End, rng: &mut Rng) -> Result<(), Raised> {
+    fn recover(&mut self, round: &Round, end: PathTip, rng: &mut Rng) -> Result<(), PathWithViolation> {
         let lasting = self.next_lasting_fault(&end.world);
         self.recover_with(round, end, lasting, rng)
     }
@@ -409,10 +413,10 @@ impl<'a> Search<'a> {
     fn recover_with(
         &mut self,
         round: &Round,
-        mut end: End,
+        mut end: PathTip,
         lasting: Option<Fault>,
         rng: &mut Rng,
-    ) -> Result<(), Raised> {
+    ) -> Result<(), PathWithViolation> {
         let level = rng.one_of(&end.world.setup.offers.levels);
         let level = lasting.map_or(level, |_| Level::Quorum);
         let mut steps = Vec::new();
@@ -443,18 +447,18 @@ impl<'a> Search<'a> {
 struct Round {
     /// No walk begins at the end of a path that is this long, or longer.
     depth: usize,
-    archive: Archive<End>,
+    archive: Archive<PathTip>,
     /// All steps of the round, each with the index of the step before it.
     taken: Vec<(Option<usize>, Action)>,
 }
 
 impl Round {
     /// Appends `action` to the path that leads to `end`.
-    fn extend(&mut self, end: &mut End, action: Action) {
+    fn extend(&mut self, end: &mut PathTip, action: Action) {
         self.taken.push((end.step.replace(self.taken.len()), action));
     }
 
-    fn path(&self, end: &End) -> Path {
+    fn path(&self, end: &PathTip) -> Path {
         let backwards = std::iter::successors(end.step, |step| self.taken[*step].0);
         let mut steps = Vec::from_iter(backwards.map(|step| self.taken[step].1.clone()));
         steps.reverse();

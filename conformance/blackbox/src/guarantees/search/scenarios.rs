@@ -1,10 +1,10 @@
 //! Decides when the search plays each guided [`Scenario`], and how many steps the scenarios get.
 
-use super::{End, Raised, Round, Search};
+use super::{PathTip, PathWithViolation, Round, Search};
 use crate::guarantees::action::Action;
 use crate::guarantees::offers::{Offers, Setup};
-use crate::guarantees::recovery::{Fault, read_at_deposed};
-use crate::guarantees::scripted::{Partition, Scenario, Script, Upset, interludes};
+use crate::guarantees::recovery::{Fault, read_at_deposed_leader};
+use crate::guarantees::scripted::{Partition, Scenario, Script, VoterFault, interludes};
 use crate::guarantees::settings::Settings;
 use crate::guarantees::violation::Violation;
 use katakv_model_search::mix::rng::Rng;
@@ -19,10 +19,10 @@ const SCRIPTS_PERCENT: usize = 22;
 const CHARGED_STEPS_MAX: usize = 5000;
 
 /// The lengths of the sequences of partitions.
-const LENGTHS: [usize; 4] = [4, 5, 7, 10];
+const SEQUENCE_LENGTHS: [usize; 4] = [4, 5, 7, 10];
 
 /// How many crash points are tried in an election. Each lies between two consecutive syncs of a voter.
-const GAPS_MAX: usize = 4;
+const CRASH_POINTS_MAX: usize = 4;
 
 /// Draws the settings and random choices for random phases and scripted partitions. Each starts a new
 /// cluster, so it can give the nodes other settings.
@@ -57,7 +57,7 @@ impl Sequences {
 
 impl Search<'_> {
     /// Plays the scenarios with which each round begins.
-    pub(super) fn open_round(&mut self, setup: &Arc<Setup>) -> Result<(), Raised> {
+    pub(super) fn play_opening_scenarios(&mut self, setup: &Arc<Setup>) -> Result<(), PathWithViolation> {
         self.play_figure_eight(setup)?;
         for interlude in interludes(setup) {
             let mut end = self.start(setup)?;
@@ -70,7 +70,7 @@ impl Search<'_> {
         Ok(())
     }
 
-    fn play_figure_eight(&mut self, setup: &Arc<Setup>) -> Result<(), Raised> {
+    fn play_figure_eight(&mut self, setup: &Arc<Setup>) -> Result<(), PathWithViolation> {
         let mut round = Round::default();
         let mut end = self.start(setup)?;
         let seed = setup.seed.into();
@@ -88,8 +88,8 @@ impl Search<'_> {
         &mut self,
         sequences: &mut Sequences,
         offers: &Offers,
-    ) -> Result<(), Raised> {
-        while self.goes_on() && !self.nodes.is_full() {
+    ) -> Result<(), PathWithViolation> {
+        while self.goes_on() && !self.nodes.is_cache_full() {
             let before = self.steps();
             let phases_are_due = 100 * sequences.phase_steps < PHASES_PERCENT * before;
             let scripts_are_due =
@@ -115,24 +115,28 @@ impl Search<'_> {
         Ok(())
     }
 
-    fn play_phases(&mut self, setup: &Arc<Setup>, rng: &mut Rng) -> Result<(), Raised> {
+    fn play_phases(&mut self, setup: &Arc<Setup>, rng: &mut Rng) -> Result<(), PathWithViolation> {
         let mut round = Round::default();
         let mut end = self.start(setup)?;
-        let Some(side) = self.play(&mut round, &mut end, rng.word(), |script| script.phases())? else {
+        let Some(side) = self.play(&mut round, &mut end, rng.word(), |script| {
+            script.play_random_phases()
+        })?
+        else {
             return Ok(());
         };
         // If a replica of the last majority stays away, progress needs one that has fallen behind.
         let away = Fault::Away(rng.one_of(&side));
-        let lasts = rng.below(3) > 0 && end.world.checker.has_acknowledged() && away.may_last(&end.world);
+        let lasts =
+            rng.below(3) > 0 && end.world.checker.has_acknowledged() && away.allows_progress(&end.world);
         let recovered = self.recover_with(&round, end, lasts.then_some(away), rng);
         self.continue_after(recovered)
     }
 
-    fn play_partitions(&mut self, setup: &Arc<Setup>, rng: &mut Rng) -> Result<(), Raised> {
+    fn play_partitions(&mut self, setup: &Arc<Setup>, rng: &mut Rng) -> Result<(), PathWithViolation> {
         let mut round = Round::default();
         let mut end = self.start(setup)?;
-        let mut played: Vec<(End, Partition)> = Vec::new();
-        for _ in 0..rng.one_of(&LENGTHS) {
+        let mut played: Vec<(PathTip, Partition)> = Vec::new();
+        for _ in 0..rng.one_of(&SEQUENCE_LENGTHS) {
             let before = played.last().map(|(_, partition)| partition);
             let next = |script: &mut Script<'_>| script.partition(before);
             let Some(partition) = self.play(&mut round, &mut end, rng.word(), next)? else {
@@ -145,51 +149,51 @@ impl Search<'_> {
         // return to an earlier state. Skip the first partition, which is much the same in every sequence.
         for (end, partition) in played.iter().skip(1).rev() {
             if self.goes_on() {
-                self.probe(&mut round, end, partition, rng)?;
+                self.try_faults_after_partition(&mut round, end, partition, rng)?;
             }
         }
         Ok(())
     }
 
     /// Tries several faults after `partition`. Each fault starts from its own copy of the state `end`.
-    fn probe(
+    fn try_faults_after_partition(
         &mut self,
         round: &mut Round,
-        end: &End,
+        end: &PathTip,
         partition: &Partition,
         rng: &mut Rng,
-    ) -> Result<(), Raised> {
+    ) -> Result<(), PathWithViolation> {
         let seed = rng.word();
-        let mut upsets = vec![Upset::Restart];
+        let mut upsets = vec![VoterFault::Restart];
         if partition.has_served {
-            upsets.push(Upset::LateMessages);
-            upsets.extend((0..GAPS_MAX).map(Upset::TornElection));
+            upsets.push(VoterFault::LateMessages);
+            upsets.extend((0..CRASH_POINTS_MAX).map(VoterFault::TornElection));
         }
         // A nondeterministic node may fail to return to `end` after the first fault. Shuffle the faults, so
         // that each is sometimes first.
         if !end.world.setup.offers.deterministic {
             upsets.sort_by_cached_key(|_| rng.word());
         }
-        let mut gaps_max = GAPS_MAX;
+        let mut gaps_max = CRASH_POINTS_MAX;
         for upset in upsets {
-            if matches!(upset, Upset::TornElection(gaps) if gaps > gaps_max) {
+            if matches!(upset, VoterFault::TornElection(gaps) if gaps > gaps_max) {
                 continue;
             }
             let was_possible = self.play(round, &mut end.clone(), seed, |script| {
-                script.challenge(partition, upset)
+                script.challenge_leader(partition, upset)
             })?;
-            if let (Upset::TornElection(gaps), Some(false)) = (upset, was_possible) {
+            if let (VoterFault::TornElection(gaps), Some(false)) = (upset, was_possible) {
                 gaps_max = gaps;
             }
         }
         if rng.below(2) == 0 {
             self.play(round, &mut end.clone(), seed, |script| {
-                script.duel_after(partition)
+                script.duel_after_partition(partition)
             })?;
         }
         if partition.has_served && end.world.setup.offers.has_fresh_reads() && rng.below(4) == 0 {
             let outcome = self.branch(round, end, |world, nodes, steps| {
-                read_at_deposed(world, nodes, partition.leader(), steps)
+                read_at_deposed_leader(world, nodes, partition.leader(), steps)
             });
             self.continue_after(outcome)?;
         }
@@ -205,10 +209,10 @@ impl Search<'_> {
     fn play<T>(
         &mut self,
         round: &mut Round,
-        end: &mut End,
+        end: &mut PathTip,
         seed: u64,
         run: impl FnOnce(&mut Script<'_>) -> Result<T, Violation>,
-    ) -> Result<Option<T>, Raised> {
+    ) -> Result<Option<T>, PathWithViolation> {
         let mut steps = Vec::new();
         let mut script = Script::new(
             &mut end.world,

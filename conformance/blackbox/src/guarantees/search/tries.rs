@@ -1,9 +1,11 @@
 //! Decides after which steps of a walk the search tries a branch.
 
-use super::{End, Raised, Round, Search};
+use super::{PathTip, PathWithViolation, Round, Search};
 use crate::guarantees::action::Action;
 use crate::guarantees::offers::{MEMBERS_MIN, REPLICAS_MAX};
-use crate::guarantees::recovery::{Fault, fail_over, read_at_deposed, resize, rival, split};
+use crate::guarantees::recovery::{
+    Fault, fail_over, provoke_split_brain, read_at_deposed_leader, resize_cluster, write_to_rival_leaders,
+};
 use crate::guarantees::schedule::Moment;
 use crate::guarantees::world::World;
 use crate::lines::Level;
@@ -21,9 +23,9 @@ const TRY_STEPS: usize = 50;
 /// How often a branch was tried in each kind of state. All kinds get the same share, so a rare kind is tried
 /// each time.
 #[derive(Default)]
-pub struct Tries(HashMap<u64, usize>);
+pub struct BranchAttempts(HashMap<u64, usize>);
 
-impl Tries {
+impl BranchAttempts {
     fn is_due(&self, kind: u64, all: usize) -> bool {
         self.0.get(&kind).is_none_or(|tries| *tries <= all / self.0.len())
     }
@@ -38,10 +40,10 @@ impl Search<'_> {
     pub(super) fn try_branches(
         &mut self,
         round: &Round,
-        end: &End,
+        end: &PathTip,
         action: &Action,
         moment: Option<Moment>,
-    ) -> Result<(), Raised> {
+    ) -> Result<(), PathWithViolation> {
         let moment = moment.filter(|moment| *moment != Moment::BetweenSyncs);
         let has_won = moment == Some(Moment::Wins);
         if has_won {
@@ -58,9 +60,9 @@ impl Search<'_> {
 
     /// Tries a failure of the leader right after this step of `node`. A state in which that loses a write may
     /// last for only one step.
-    fn try_failover(&mut self, round: &Round, end: &End, node: u8) -> Result<(), Raised> {
+    fn try_failover(&mut self, round: &Round, end: &PathTip, node: u8) -> Result<(), PathWithViolation> {
         let before = self.steps();
-        let kind = end.habits.last_step(&end.world, node);
+        let kind = end.habits.last_step_digest(&end.world, node);
         let Some(kind) = kind.filter(|kind| {
             self.failovers
                 .is_due(*kind, (before - self.sequence_steps) / FAILOVER_EVERY)
@@ -70,7 +72,7 @@ impl Search<'_> {
         let away = end.habits.last_to_lead().unwrap_or(node);
         if end.world.setup.offers.has_fresh_reads() && before.is_multiple_of(2) {
             self.branch(round, end, |world, nodes, steps| {
-                read_at_deposed(world, nodes, away, steps)
+                read_at_deposed_leader(world, nodes, away, steps)
             })?;
         }
         let outcome = self.branch(round, end, |world, nodes, steps| {
@@ -82,14 +84,14 @@ impl Search<'_> {
 
     /// Tries to let both the `winner` and an earlier leader continue. If the node does not report who leads,
     /// nothing else reveals two leaders in one epoch.
-    fn try_rivalry(&mut self, round: &Round, end: &End, winner: u8) -> Result<(), Raised> {
+    fn try_rivalry(&mut self, round: &Round, end: &PathTip, winner: u8) -> Result<(), PathWithViolation> {
         let earlier = end
             .world
             .nodes()
             .find(|node| *node != winner && end.habits.seems_to_lead(*node));
         match earlier.filter(|_| end.world.checker.leaders.is_empty()) {
             Some(earlier) => self.branch(round, end, |world, nodes, steps| {
-                rival(world, nodes, [earlier, winner], steps)
+                write_to_rival_leaders(world, nodes, [earlier, winner], steps)
             }),
             None => Ok(()),
         }
@@ -97,17 +99,20 @@ impl Search<'_> {
 
     /// Tries lasting faults after a single membership change. Most walks request so many changes that no
     /// majority is known to remain.
-    pub(super) fn try_resize(&mut self, round: &Round, start: &End) -> Result<(), Raised> {
+    pub(super) fn try_resize(&mut self, round: &Round, start: &PathTip) -> Result<(), PathWithViolation> {
         let setup = &start.world.setup;
         if !setup.changes_members() || self.has_stalled() {
             return Ok(());
         }
-        let one = start.world.after(0, self.effort.rounds);
-        let mut faults = vec![Fault::Away(one), Fault::Cut([one, start.world.after(one, 1)])];
+        let one = start.world.ring_successor(0, self.effort.rounds);
+        let mut faults = vec![
+            Fault::Away(one),
+            Fault::Cut([one, start.world.ring_successor(one, 1)]),
+        ];
         let mut path = round.path(start);
         self.branch(round, start, |world, nodes, steps| {
-            resize(world, nodes, steps)?;
-            faults.retain(|fault| world.checker.has_acknowledged() && fault.may_last(world));
+            resize_cluster(world, nodes, steps)?;
+            faults.retain(|fault| world.checker.has_acknowledged() && fault.allows_progress(world));
             path.steps.clone_from(steps);
             Ok(())
         })?;
@@ -120,7 +125,7 @@ impl Search<'_> {
     }
 
     /// Tries a network split in the state `end`. Prefers a split that may leave a majority on each side.
-    fn try_split(&mut self, round: &Round, end: &End, has_won: bool) -> Result<(), Raised> {
+    fn try_split(&mut self, round: &Round, end: &PathTip, has_won: bool) -> Result<(), PathWithViolation> {
         let world = &end.world;
         let Some(leader) = end.habits.leader().filter(|_| world.setup.changes_members()) else {
             return Ok(());
@@ -132,7 +137,7 @@ impl Search<'_> {
         let sets =
             (0..1 << count).map(|bits| BTreeSet::from_iter((0..count).filter(|id| bits >> id & 1 == 1)));
         let sides = sets.filter(|side| side.contains(&leader) && (MEMBERS_MIN..=3).contains(&side.len()));
-        let rated = sides.map(|side| (danger(world, leader, &side), rng.word(), side));
+        let rated = sides.map(|side| (split_brain_rating(world, leader, &side), rng.word(), side));
         let (danger, _, side) = rated.max().expect("the leader has peers");
         let kind = digest(&(has_won, danger));
         if !self
@@ -142,7 +147,7 @@ impl Search<'_> {
             return Ok(());
         }
         let outcome = self.branch(round, end, |world, nodes, steps| {
-            split(world, nodes, leader, &side, steps)
+            provoke_split_brain(world, nodes, leader, &side, steps)
         });
         self.splits.count(kind, self.steps() - before);
         outcome
@@ -152,7 +157,7 @@ impl Search<'_> {
 /// Rates a split in which the `leader` keeps at least half of its members, while a replica on the other side
 /// has a majority of the members that it knows. The rating is the leader's margin, then how many members only
 /// that replica knows, and then how many only the leader knows. `None` for any other split.
-fn danger(world: &World, leader: u8, side: &BTreeSet<u8>) -> Option<[usize; 3]> {
+fn split_brain_rating(world: &World, leader: u8, side: &BTreeSet<u8>) -> Option<[usize; 3]> {
     let led = world.replica(leader).members()?;
     let margin = (2 * (led & side).len()).checked_sub(led.len())?;
     let others = world.nodes().filter(|node| !side.contains(node));

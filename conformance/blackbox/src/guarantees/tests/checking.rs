@@ -3,7 +3,7 @@
 use super::*;
 use crate::guarantees::action::Write;
 use crate::guarantees::answer::Answer;
-use crate::guarantees::checker::{BadAnswer, Checker, Heard};
+use crate::guarantees::checker::{BadAnswer, Checker, PutVectorClock};
 use crate::guarantees::offers::{Offers, Reads, Setup};
 use crate::guarantees::violation::Guarantee::{
     self, Agreement, Durability, Linearizable, OneLeader, Sessions,
@@ -16,7 +16,7 @@ const STEP: usize = 5;
 
 struct History {
     checker: Checker,
-    durable: [Heard; 5],
+    durable: [PutVectorClock; 5],
     /// The first bad answer. One without a guarantee is a reply that makes no sense.
     bad_answer: Option<(Option<Guarantee>, String)>,
 }
@@ -60,7 +60,7 @@ impl History {
 
     fn put(mut self, id: u16, key: &str, level: Level) -> History {
         let key = key.to_owned();
-        self.checker.puts(0, STEP, &[Write { id, key, level }]);
+        self.checker.issue_puts(0, STEP, &[Write { id, key, level }]);
         self
     }
 
@@ -77,7 +77,7 @@ impl History {
     }
 
     fn gets(&mut self, node: u8, key: Option<&str>) -> Vec<Value> {
-        serde_json::from_str(&format!("[{}]", self.checker.gets(node, key))).unwrap()
+        serde_json::from_str(&format!("[{}]", self.checker.issue_gets(node, key))).unwrap()
     }
 
     /// `node` answers a get of `k` by the session that has `seen` this position.

@@ -61,7 +61,7 @@ fn a_fixed_limit_has_the_type_of_an_offered_value() {
         ("optional", json!(2), Some(json!(2))),
     ] {
         let mut offers: Offers = serde_json::from_value(json!({"limits": limits})).unwrap();
-        let fixed = offers.fix_limit(name, &given).ok();
+        let fixed = offers.pin_limit(name, &given).ok();
         assert_eq!(
             fixed.map(|()| offers.first_limits()[name].clone()),
             passed,

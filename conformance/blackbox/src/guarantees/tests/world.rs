@@ -53,12 +53,12 @@ fn deliver(number: u64, again: bool) -> Action {
 
 impl Cluster {
     fn take(&mut self, action: Action) {
-        assert_eq!(self.world.closest(&action).as_ref(), Some(&action));
+        assert_eq!(self.world.closest_possible_step(&action).as_ref(), Some(&action));
         self.world.take(&mut self.nodes, &action).unwrap();
     }
 
     fn has(&self, action: Action) -> bool {
-        self.world.place_of(&action).is_some()
+        self.world.message_index(&action).is_some()
     }
 
     fn last_record(&self, node: u8) -> Value {
@@ -226,7 +226,7 @@ fn a_step_that_is_impossible_becomes_the_closest_one() {
         (put(&[1]), None),
         (Action::Timeout { node: 0, timer }, None),
     ] {
-        assert_eq!(cluster.world.closest(&step), closest, "{step}");
+        assert_eq!(cluster.world.closest_possible_step(&step), closest, "{step}");
     }
 }
 
@@ -249,7 +249,7 @@ fn a_random_id_does_not_decide_which_message_is_closest() {
         (step(1, json!([1, 2]), true), step(500, json!([1, 2]), true)),
         (step(1, json!([2, 2, 7]), true), step(3, json!([2, 2, 2]), false)),
     ] {
-        assert_eq!(cluster.world.closest(&saved), Some(closest));
+        assert_eq!(cluster.world.closest_possible_step(&saved), Some(closest));
     }
 }
 
