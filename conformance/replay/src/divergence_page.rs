@@ -9,11 +9,11 @@ use katakv_model_ui::diagram::{self, TraceSteps};
 
 pub fn page(trace: &Trace, divergence: Option<&Divergence>) -> Result<String, ReplayError> {
     let mut steps = TraceSteps::of(trace)?;
-    steps.divergence = divergence.map(|divergence| sides(&divergence.mismatch));
+    steps.divergence = divergence.map(|divergence| diagram_divergence(&divergence.mismatch));
     Ok(diagram::page(&steps))
 }
 
-fn sides(mismatch: &Mismatch) -> diagram::Divergence {
+fn diagram_divergence(mismatch: &Mismatch) -> diagram::Divergence {
     let words = mismatch.to_string();
     match mismatch.sides() {
         // The first line says what differs, the others repeat the two sides.

@@ -170,7 +170,7 @@ pub fn replay_on(
             for (position, trace) in traces.iter().enumerate() {
                 let number = batch * TRACES_PER_BATCH + position;
                 harness.runs_client = number.is_multiple_of(traces_per_client);
-                harness.replay_before(&traces[position + 1..], number, trace)?;
+                harness.replay_with_lookahead(&traces[position + 1..], number, trace)?;
                 progress(done.fetch_add(1, Ordering::Relaxed) + 1);
             }
         }
@@ -225,12 +225,12 @@ impl Harness {
 
     /// Replays one trace. `number` only identifies the trace in the returned `Divergence`.
     pub fn replay(&mut self, number: usize, trace: &Trace) -> Result<(), Box<Divergence>> {
-        self.replay_before(&[], number, trace)
+        self.replay_with_lookahead(&[], number, trace)
     }
 
     /// Replays `trace`, and may take the first steps of some `later` traces along with it, to save restarts.
     /// So the caller must replay the `later` traces next, in order.
-    fn replay_before(
+    fn replay_with_lookahead(
         &mut self,
         later: &[Trace],
         number: usize,
@@ -314,7 +314,7 @@ impl Harness {
         }
         // Reuse the running nodes, unless later traces will share a restart with this one: that needs new
         // nodes, whose partitions are all unused.
-        let siblings = fork::siblings(trace, later);
+        let siblings = fork::sibling_count(trace, later);
         if let Some(real) = &mut self.real
             && siblings == 0
             && real.next_partition()?
@@ -331,7 +331,7 @@ impl Harness {
             siblings,
         )?;
         if self.has_mistakes {
-            real.build_in(model.cluster.rules);
+            real.install_mutant(model.cluster.rules);
         }
         self.real = Some(real);
         Ok(0)
@@ -359,7 +359,7 @@ fn step_nodes(
     let at_start = if resumed > 0 {
         guard_panic(|| real.compare_states(&model.cluster, start)).unwrap_or(Err(Mismatch::Assertion))
     } else {
-        real.assume(&model.cluster, start);
+        real.adopt_fault_assumptions(&model.cluster, start);
         compare_enabled(real, &model.empty.1)
     };
     at_start.map_err(|mismatch| (resumed, mismatch))?;
@@ -374,7 +374,7 @@ fn step_nodes(
         let is_restart = fork::is_restart(&step.action);
         let result = guard_panic(|| {
             if Some(taken) < last_shared && !is_restart {
-                return real.repeat(&model.cluster, &step.action, &step.transition);
+                return real.repeat_checked_step(&model.cluster, &step.action, &step.transition);
             }
             real.perform(&model.cluster, &step.action, &step.transition)?;
             compare_enabled(real, &step.enabled)

@@ -50,7 +50,7 @@ impl ModelRun {
         let shared = pairs.take_while(|(action, step)| **action == step.action).count();
         self.path.truncate(shared);
         for action in actions().skip(shared) {
-            let Some(transition) = self.attempt(action) else {
+            let Some(transition) = self.next_transition(action) else {
                 break;
             };
             self.path.push(ModelStep {
@@ -76,7 +76,7 @@ impl ModelRun {
     }
 
     /// The transition by `action` from the end of the path, if the model allows it.
-    fn attempt(&self, action: &Action) -> Option<Transition> {
+    fn next_transition(&self, action: &Action) -> Option<Transition> {
         // The setup steps (the prelude) may exceed the scope's bounds, such as its number of writes. Syncs
         // and deliveries are not bounded, so they must be enabled even during setup.
         let has_budget = !matches!(action, Action::Sync { .. } | Action::Deliver { .. });

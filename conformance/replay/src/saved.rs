@@ -20,14 +20,14 @@ pub struct Saved {
 pub fn read(path: &Path) -> anyhow::Result<(Vec<Claimed>, Saved)> {
     let mut saved = Saved::default();
     let traces = load_with_claims(path, &mut |json| {
-        saved.schedules.extend(with_key(json, "server_steps")?);
-        saved.on_servers.extend(with_key(json, "servers")?);
+        saved.schedules.extend(parse_if_has_key(json, "server_steps")?);
+        saved.on_servers.extend(parse_if_has_key(json, "servers")?);
         Ok(())
     })?;
     Ok((traces, saved))
 }
 
-fn with_key<T: DeserializeOwned>(json: &Value, key: &str) -> Result<Option<T>, String> {
+fn parse_if_has_key<T: DeserializeOwned>(json: &Value, key: &str) -> Result<Option<T>, String> {
     let trace = json.get(key).map(|_| T::deserialize(json));
     trace
         .transpose()
@@ -46,8 +46,14 @@ mod tests {
         let has_table = |walk: &Trace| json!(walk).to_string().contains(r#""executed":{""#);
         let trace = walks.find(has_table).unwrap();
         let (schedule, on_servers) = (Schedule::of(trace.clone()).unwrap(), ServerTrace::of(trace));
-        assert_eq!(with_key(&json!(schedule), "server_steps"), Ok(Some(schedule)));
-        assert_eq!(with_key(&json!(on_servers), "servers"), Ok(Some(on_servers)));
+        assert_eq!(
+            parse_if_has_key(&json!(schedule), "server_steps"),
+            Ok(Some(schedule))
+        );
+        assert_eq!(
+            parse_if_has_key(&json!(on_servers), "servers"),
+            Ok(Some(on_servers))
+        );
     }
 
     #[test]

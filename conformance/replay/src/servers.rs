@@ -1,6 +1,6 @@
 //! Saves and shrinks a trace for whole servers. `katakv_simulation::replay` runs the trace.
 
-use super::shrink::possible;
+use super::shrink::without_impossible_steps;
 use katakv_model_process::terminal::ParallelProgress;
 use katakv_model_search::shrink::fewer_steps;
 use katakv_model_trace::Trace;
@@ -69,7 +69,7 @@ impl ServerTrace {
         let mut shortest = self.clone();
         let mut diverges = |steps| {
             progress.show(budget.next()?);
-            let trace = possible(&Trace {
+            let trace = without_impossible_steps(&Trace {
                 steps,
                 ..self.trace.clone()
             })?;

@@ -40,14 +40,16 @@ pub fn shrink_on(binary: Option<&Path>, trace: &Trace, data_dir: &Path) -> Shrun
         Some(trace.steps)
     };
     let trace = match diverges(trace.clone()) {
-        Some(steps) => with(fewer_steps(steps, |rest| diverges(possible(&with(rest))?))),
+        Some(steps) => with(fewer_steps(steps, |rest| {
+            diverges(without_impossible_steps(&with(rest))?)
+        })),
         None => trace.clone(),
     };
     ShrunkTrace { trace, divergence }
 }
 
 /// Returns `trace` without the steps that the model does not allow.
-pub fn possible(trace: &Trace) -> Option<Trace> {
+pub fn without_impossible_steps(trace: &Trace) -> Option<Trace> {
     Some(Trace {
         steps: katakv_blackbox::possible_steps(&trace.cluster().ok()?, &trace.steps),
         ..trace.clone()

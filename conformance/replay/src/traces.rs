@@ -86,7 +86,7 @@ pub fn of_specification(specs: &Path, is_chosen: fn(&Scope) -> bool) -> anyhow::
                 ..trace
             };
             if scopes::find(&correct.scope).is_some_and(|scope| is_chosen(&scope)) {
-                traces.extend(shrink::possible(&correct));
+                traces.extend(shrink::without_impossible_steps(&correct));
             }
         }
     }

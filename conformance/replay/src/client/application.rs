@@ -10,14 +10,14 @@ use katakv_model_actors::MEMBERS;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::task::JoinHandle;
 
-type Returned = Result<Option<Reply>, Error>;
+type OperationResult = Result<Option<Reply>, Error>;
 
 /// What the real client and its router do next.
 enum Activity {
     /// The router sends a request to a node.
     Sends(Attempt),
     /// The operation returns. Its result is converted to a `Reply`, for comparison with the model's. A merge has none.
-    Returns(Returned),
+    Returns(OperationResult),
 }
 
 pub(super) struct Application {
@@ -31,7 +31,7 @@ pub(super) struct Application {
     /// The session's writes that the last operation has reported as lost, if any.
     lost: Option<LostRange>,
     /// The operation in progress, which hands back the session when it ends.
-    operation: Option<JoinHandle<(Session, Returned)>>,
+    operation: Option<JoinHandle<(Session, OperationResult)>>,
     attempts: UnboundedReceiver<Attempt>,
     /// The real request that matches the last request of the model's client, and still waits for its reply.
     in_flight: Option<Attempt>,
@@ -142,7 +142,7 @@ impl Application {
         }
         match self.next_activity().await {
             Activity::Returns(Ok(None)) => Ok(()),
-            other => Err(self.differs("ends its merge".to_owned(), &other)),
+            other => Err(self.activity_mismatch("ends its merge".to_owned(), &other)),
         }
     }
 
@@ -176,7 +176,7 @@ impl Application {
             {
                 Ok(attempt)
             }
-            other => Err(self.differs(sends(expected), &other)),
+            other => Err(self.activity_mismatch(describe_sent_request(expected), &other)),
         }
     }
 
@@ -218,8 +218,10 @@ impl Application {
                     self.lost = Some(range);
                 }
             }
-            (Some(expected), other) => return Err(self.differs(format!("returns {expected}"), &other)),
-            (None, other) => return Err(self.differs("sends another request".to_owned(), &other)),
+            (Some(expected), other) => {
+                return Err(self.activity_mismatch(format!("returns {expected}"), &other));
+            }
+            (None, other) => return Err(self.activity_mismatch("sends another request".to_owned(), &other)),
         }
         Ok(())
     }
@@ -252,11 +254,11 @@ impl Application {
         })
     }
 
-    fn differs(&self, model: String, real: &Activity) -> Mismatch {
+    fn activity_mismatch(&self, model: String, real: &Activity) -> Mismatch {
         let real = match real {
             Activity::Sends(attempt) => format!(
                 "{} (to {} at {})",
-                sends(&attempt.body),
+                describe_sent_request(&attempt.body),
                 attempt.partition,
                 attempt.node
             ),
@@ -337,6 +339,6 @@ fn requests(steps: &[ClientStep]) -> impl Iterator<Item = &RequestBody> {
     })
 }
 
-fn sends(request: &RequestBody) -> String {
+fn describe_sent_request(request: &RequestBody) -> String {
     format!("sends {request}")
 }

@@ -4,7 +4,7 @@
 //! That model has one kind of read, and one leader. A server has many more kinds of request, and each has its
 //! own code that calls the rules.
 
-use super::PROMPT;
+use super::ANSWER_TIMEOUT;
 use anyhow::{bail, ensure};
 use katakv_core::{
     AckLevel, Bytes, Condition, EntryId, Epoch, Index, NodeId, Op, Refusal, Reply, RequestBody, Scan,
@@ -19,7 +19,7 @@ use katakv_wire::wire::{ClientReply, ClientRequest, Wait};
 use tokio::time::timeout;
 
 /// The nodes that have not died, each with its fault.
-pub(super) fn living(settled: &Settled) -> impl DoubleEndedIterator<Item = (NodeId, Option<Fault>)> {
+pub(super) fn living_nodes(settled: &Settled) -> impl DoubleEndedIterator<Item = (NodeId, Option<Fault>)> {
     let nodes = [0, 1, 2].map(NodeId).into_iter().zip(settled.faults);
     nodes.filter(|(node, _)| Some(*node) != settled.dead)
 }
@@ -31,9 +31,9 @@ pub(super) fn check(
     cluster: &mut Cluster<'_>,
     probe: &Probe,
 ) -> anyhow::Result<()> {
-    for (node, fault) in living(settled) {
+    for (node, fault) in living_nodes(settled) {
         check_probes(node, fault, cluster, probe)?;
-        check_mark_of_backups(node, fault, cluster, probe)?;
+        check_outdated_values_report(node, fault, cluster, probe)?;
         if fault == Some(Fault::Suspect)
             && let Some(request) = first_answered_request(node, cluster, probe)?
         {
@@ -43,7 +43,7 @@ pub(super) fn check(
     match event {
         Event::Inject(node, Fault::Unreadable) => check_lost_write(node, cluster, probe),
         Event::Die(dead) => {
-            living(settled).try_for_each(|(node, _)| check_transfer(node, dead, cluster, probe))
+            living_nodes(settled).try_for_each(|(node, _)| check_transfer(node, dead, cluster, probe))
         }
         _ => Ok(()),
     }
@@ -80,7 +80,7 @@ fn check_probes(
 
 /// Checks that the node reports possibly outdated values if and only if it may hold some. Its backups are
 /// marked by that report. A read error is no evidence of outdated values.
-fn check_mark_of_backups(
+fn check_outdated_values_report(
     node: NodeId,
     fault: Option<Fault>,
     cluster: &mut Cluster<'_>,
@@ -206,7 +206,7 @@ fn first_answered_request(
     );
     let leaked = probe.begin(async move |_, nodes| {
         for (name, request) in requests.into_iter().chain([backup]) {
-            let is_answered = match timeout(PROMPT, nodes.call(node, request)).await {
+            let is_answered = match timeout(ANSWER_TIMEOUT, nodes.call(node, request)).await {
                 Ok(Ok(ClientReply::Partition(it))) => {
                     it.node == node && !matches!(it.reply, Reply::Refused(_))
                 }

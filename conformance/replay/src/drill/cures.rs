@@ -1,7 +1,7 @@
 //! Checks that a follower counts again after a restart has cured its fault. Its peers must forget the fault
 //! that its previous process has reported.
 
-use super::{SECOND_VARIANT, lasting};
+use super::{SECOND_VARIANT_SEVERITY, lasting_fault};
 use anyhow::Context;
 use katakv_core::{AckLevel, NodeId, REPLICAS, RequestBody};
 use katakv_simulation::cluster::Cluster;
@@ -12,18 +12,18 @@ use std::time::Duration;
 
 /// Within this time the follower notices its fault, and tells its peers.
 const NOTICED_WITHIN: Duration = Duration::from_secs(3);
-const RESTART: Duration = Duration::from_millis(200);
+const RESTART_TIME: Duration = Duration::from_millis(200);
 
 /// The kind and severity of the follower's fault.
 #[derive(Clone, Copy)]
-pub(super) struct Cure(FaultKind, f64);
+pub(super) struct CurableFault(FaultKind, f64);
 
-impl Cure {
-    pub(super) const ALL: [Cure; 4] = [
-        Cure(FaultKind::FullDisk, 0.9),
-        Cure(FaultKind::HungDisk, 0.0),
-        Cure(FaultKind::CrawlingSyncs, SECOND_VARIANT),
-        Cure(FaultKind::UnreadableTable, SECOND_VARIANT),
+impl CurableFault {
+    pub(super) const ALL: [CurableFault; 4] = [
+        CurableFault(FaultKind::FullDisk, 0.9),
+        CurableFault(FaultKind::HungDisk, 0.0),
+        CurableFault(FaultKind::CrawlingSyncs, SECOND_VARIANT_SEVERITY),
+        CurableFault(FaultKind::UnreadableTable, SECOND_VARIANT_SEVERITY),
     ];
 
     /// Runs the drill. The array lists the leader, the follower that gets the fault, and the other follower.
@@ -33,10 +33,10 @@ impl Cure {
         probe: &mut Probe,
         [leader, cured, other]: [usize; REPLICAS],
     ) -> anyhow::Result<()> {
-        let Cure(kind, severity) = self;
+        let CurableFault(kind, severity) = self;
         cluster.add_fault(Fault {
             severity,
-            ..lasting(kind, cured)
+            ..lasting_fault(kind, cured)
         });
         for _ in 0..10 {
             finish(cluster, probe.write(0, AckLevel::Quorum))?;
@@ -45,8 +45,8 @@ impl Cure {
             drop(probe.ask(cured, RequestBody::StaleRead { key }));
             cluster.run_until(NOTICED_WITHIN / 10, || false)?;
         }
-        cluster.add_fault(lasting(FaultKind::Kill, cured));
-        cluster.run_until(RESTART, || false)?;
+        cluster.add_fault(lasting_fault(FaultKind::Kill, cured));
+        cluster.run_until(RESTART_TIME, || false)?;
         cluster.end_faults(|_| true);
         probe.await_recovery(cluster)?;
 
@@ -57,8 +57,8 @@ impl Cure {
             finish(cluster, transfer)
                 .with_context(|| format!("{to} cannot become the leader after {self}"))?;
         }
-        cluster.add_fault(lasting(FaultKind::Kill, other));
-        cluster.run_until(RESTART, || false)?;
+        cluster.add_fault(lasting_fault(FaultKind::Kill, other));
+        cluster.run_until(RESTART_TIME, || false)?;
         let written = finish(cluster, probe.write(0, AckLevel::Quorum));
         written
             .map(drop)
@@ -66,7 +66,7 @@ impl Cure {
     }
 }
 
-impl fmt::Display for Cure {
+impl fmt::Display for CurableFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "a restart without its {}", self.0.name().replace('-', " "))
     }

@@ -4,7 +4,7 @@
 //! The cluster is idle, so no full queue reveals a dead connection. And a long cut lets the backoff between
 //! attempts to connect grow to its limit.
 
-use super::{SECOND_VARIANT, lasting};
+use super::{SECOND_VARIANT_SEVERITY, lasting_fault};
 use anyhow::bail;
 use katakv_client::client::{Client, ClientOptions, Session, any_key_in};
 use katakv_core::{AckLevel, Partition, REPLICAS};
@@ -15,11 +15,11 @@ use std::fmt;
 use std::time::Duration;
 use tokio::time::timeout;
 
-const LONG: Duration = Duration::from_secs(40);
+const LONG_CUT_TIME: Duration = Duration::from_secs(40);
 /// Within this time after the cut, each partition must have a write on all its replicas.
 const RECOVERED_WITHIN: Duration = Duration::from_secs(5);
 /// How long one attempt at those writes may take.
-const PROMPT: Duration = Duration::from_millis(500);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(500);
 
 #[derive(Clone, Copy)]
 pub(super) enum Cut {
@@ -49,29 +49,29 @@ impl Cut {
         let [leader, follower, _] = replicas;
         let faults = match self {
             Cut::ForgottenConnections => vec![Fault {
-                severity: SECOND_VARIANT,
-                ..lasting(FaultKind::DeadConnections, leader)
+                severity: SECOND_VARIANT_SEVERITY,
+                ..lasting_fault(FaultKind::DeadConnections, leader)
             }],
-            Cut::ForgottenConnectionsOfLeader => vec![lasting(FaultKind::DeadConnections, leader)],
-            Cut::LongIsolation => vec![lasting(FaultKind::Isolation, leader)],
+            Cut::ForgottenConnectionsOfLeader => vec![lasting_fault(FaultKind::DeadConnections, leader)],
+            Cut::LongIsolation => vec![lasting_fault(FaultKind::Isolation, leader)],
             Cut::LongPartition => {
-                Vec::from([leader, follower].map(|it| lasting(FaultKind::CutFromPeers, it)))
+                Vec::from([leader, follower].map(|it| lasting_fault(FaultKind::CutFromPeers, it)))
             }
-            Cut::LongAbsence => vec![lasting(FaultKind::Kill, follower)],
+            Cut::LongAbsence => vec![lasting_fault(FaultKind::Kill, follower)],
         };
         faults.into_iter().for_each(|fault| cluster.add_fault(fault));
         if !matches!(
             self,
             Cut::ForgottenConnections | Cut::ForgottenConnectionsOfLeader
         ) {
-            cluster.run_until(LONG, || false)?;
+            cluster.run_until(LONG_CUT_TIME, || false)?;
             cluster.end_faults(|_| true);
         }
         let ended = cluster.now;
         loop {
-            cluster.run_until(PROMPT / 5, || false)?;
+            cluster.run_until(ATTEMPT_TIMEOUT / 5, || false)?;
             let began = cluster.now;
-            let Some(partition) = unwritten(cluster, probe)? else {
+            let Some(partition) = first_unwritable_partition(cluster, probe)? else {
                 return Ok(());
             };
             if began >= ended + RECOVERED_WITHIN {
@@ -84,14 +84,17 @@ impl Cut {
 
 /// Returns the first partition in which a write at level `all` fails. Uses a new client, whose connections
 /// the cut has not broken.
-fn unwritten(cluster: &mut Cluster<'_>, probe: &Probe) -> anyhow::Result<Option<Partition>> {
+fn first_unwritable_partition(cluster: &mut Cluster<'_>, probe: &Probe) -> anyhow::Result<Option<Partition>> {
     let nodes = cluster.nodes.clone();
     let writes = probe.begin(async move |_, _| {
         let client = Client::with_nodes(nodes, ClientOptions::default());
         for partition in Partition::all() {
             let session = &mut Session::default();
             let put = client.put(session, any_key_in(partition), "", AckLevel::All);
-            if !timeout(PROMPT, put).await.is_ok_and(|written| written.is_ok()) {
+            if !timeout(ATTEMPT_TIMEOUT, put)
+                .await
+                .is_ok_and(|written| written.is_ok())
+            {
                 return Ok(Some(partition));
             }
         }

@@ -19,7 +19,7 @@ mod outcomes;
 mod replicas;
 mod wait;
 
-use cures::Cure;
+use cures::CurableFault;
 use katakv_core::{Partition, REPLICAS};
 use katakv_model_policy::replica::{Event, paths};
 use katakv_simulation::cluster::Cluster;
@@ -36,7 +36,7 @@ use std::time::Duration;
 use wait::Wait;
 
 /// A request counts as served only if it is answered within this time, which allows for a few slow syncs.
-const PROMPT: Duration = Duration::from_millis(1500);
+const ANSWER_TIMEOUT: Duration = Duration::from_millis(1500);
 
 /// A fixed script of faults, with its own checks.
 #[derive(Clone)]
@@ -48,7 +48,7 @@ enum Script {
     Wait(Wait),
     Outcomes(Reconnect),
     Links(Cut),
-    Cures(Cure),
+    Cures(CurableFault),
 }
 
 impl Drill {
@@ -67,7 +67,7 @@ impl Drill {
                 let links = Cut::ALL.map(Script::Links);
                 replicas
                     .chain(links)
-                    .chain(Cure::ALL.map(Script::Cures))
+                    .chain(CurableFault::ALL.map(Script::Cures))
                     .map(Drill)
                     .collect()
             }
@@ -101,7 +101,7 @@ impl Drill {
         plan.settings.tcp_timeout = Duration::from_secs(50);
         plan.settings.scrub.interval_ms = u32::MAX;
         if matches!(self.0, Script::Wait(_)) {
-            plan.settings.timeouts = wait::TIMEOUTS;
+            plan.settings.timeouts = wait::ELECTION_TIMEOUT_FACTOR;
         }
         let record = DataDir::in_memory(None)?;
         watchdog::watch("katakv-conformance replay --generated", record.path(), || {
@@ -132,9 +132,9 @@ impl fmt::Display for Drill {
 }
 
 /// Returns a fault of `machine` that begins now and lasts, in the first of its [variants](Fault::variant).
-fn lasting(kind: FaultKind, machine: usize) -> Fault {
+fn lasting_fault(kind: FaultKind, machine: usize) -> Fault {
     Fault::new(kind, machine, Duration::ZERO..UNTIL_HEALED)
 }
 
 /// The severity that selects the second variant of a fault.
-const SECOND_VARIANT: f64 = 1.5 / 300.0;
+const SECOND_VARIANT_SEVERITY: f64 = 1.5 / 300.0;

@@ -1,7 +1,7 @@
 //! Cuts the router off while the nodes commit a Redis write, and compares the reply with what the write has
 //! done.
 
-use super::lasting;
+use super::lasting_fault;
 use anyhow::{Context, ensure};
 use katakv_client::client::{Session, any_key_in};
 use katakv_core::{Partition, REPLICAS};
@@ -13,7 +13,7 @@ use std::fmt;
 use std::time::Duration;
 
 /// How long a sync takes. The router is cut off in the middle of the first one.
-const SYNC: Duration = Duration::from_millis(100);
+const SYNC_TIME: Duration = Duration::from_millis(100);
 
 /// Commands on the key `K`, whose value is 0 at first. Each row also has the last reply, and the key's value
 /// after the commands have run once.
@@ -53,7 +53,7 @@ impl Reconnect {
             connections.push(finish(cluster, opened)?);
         }
 
-        set_sync_time(cluster, SYNC);
+        set_sync_time(cluster, SYNC_TIME);
         let mut replies = Vec::new();
         for ((connection, key), (commands, ..)) in connections.into_iter().zip(&keys).zip(WRITES) {
             let words = commands.split_inclusive([' ', ';']);
@@ -63,8 +63,8 @@ impl Reconnect {
             }));
             replies.push(probe.begin(async move |_, _| Ok(connection.send(&commands).await?)));
         }
-        cluster.run_until(SYNC / 2, || false)?;
-        cluster.add_fault(lasting(FaultKind::Isolation, REPLICAS));
+        cluster.run_until(SYNC_TIME / 2, || false)?;
+        cluster.add_fault(lasting_fault(FaultKind::Isolation, REPLICAS));
         set_sync_time(cluster, Duration::ZERO);
         let seconds = if self == Reconnect::WithinTimeout { 2 } else { 8 };
         cluster.run_until(Duration::from_secs(seconds), || false)?;

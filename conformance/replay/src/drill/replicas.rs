@@ -1,6 +1,6 @@
 //! Replays a path of the model of replicas with faulty disks. After each event, the servers must settle as the model does.
 
-use super::{PROMPT, SECOND_VARIANT, answers, lasting};
+use super::{ANSWER_TIMEOUT, SECOND_VARIANT_SEVERITY, answers, lasting_fault};
 use anyhow::{Context, anyhow, bail};
 use katakv_client::client::Session;
 use katakv_core::{AckLevel, NodeId, Op, REPLICAS, Reply, RequestBody, Transaction};
@@ -18,11 +18,11 @@ use tokio::time::timeout;
 /// The model's replicas settle within this time, and so must the servers.
 const SETTLED_WITHIN: Duration = Duration::from_secs(7);
 /// For how long the servers must stay settled. A leader reviews its leadership once a second.
-const STEADY: Duration = Duration::from_millis(1500);
+const STAYS_SETTLED_FOR: Duration = Duration::from_millis(1500);
 const PAUSE: Duration = Duration::from_millis(200);
 
 /// What clients see at one moment.
-struct Seen {
+struct ClientView {
     answers: [bool; REPLICAS],
     /// The node that has acknowledged a write and answered a linearizable read.
     leader: Option<NodeId>,
@@ -57,19 +57,19 @@ pub(super) fn replay(path: &[Event], cluster: &mut Cluster<'_>, probe: &mut Prob
             finish(cluster, transfer)
                 .with_context(|| format!("{leader} can serve, but cannot become the leader"))?;
         }
-        cause(*event, cluster, probe)?;
+        trigger_event(*event, cluster, probe)?;
         let place = format!("after event {number} of the replica model: {event}");
-        if let Some(difference) = settle(&expected, cluster, probe)? {
+        if let Some(difference) = wait_until_settled(&expected, cluster, probe)? {
             bail!("{difference}, {place}");
         }
         answers::check(*event, &expected, cluster, probe).map_err(|wrong| anyhow!("{wrong}, {place}"))?;
         // The model has no restarts, because a suspect node records that state on its disk. So check after
         // the last event that a restart changes nothing.
-        let mut faults = answers::living(&expected);
+        let mut faults = answers::living_nodes(&expected);
         let suspect = faults.rfind(|(_, fault)| *fault == Some(model::Fault::Suspect));
         if let Some((node, _)) = suspect.filter(|_| number == path.len()) {
             cluster.hosts[usize::from(node.0)].lose_power();
-            if let Some(difference) = settle(&expected, cluster, probe)? {
+            if let Some(difference) = wait_until_settled(&expected, cluster, probe)? {
                 bail!("{difference}, once the suspect {node} has restarted {place}");
             }
         }
@@ -78,13 +78,13 @@ pub(super) fn replay(path: &[Event], cluster: &mut Cluster<'_>, probe: &mut Prob
     Ok(())
 }
 
-fn cause(event: Event, cluster: &mut Cluster<'_>, probe: &Probe) -> anyhow::Result<()> {
+fn trigger_event(event: Event, cluster: &mut Cluster<'_>, probe: &Probe) -> anyhow::Result<()> {
     let number = |node: NodeId| usize::from(node.0);
     match event {
         Event::Tick(_) => {}
         Event::Inject(node, fault) => inject(number(node), fault, cluster),
         Event::InjectAll(fault) => (0..REPLICAS).for_each(|node| inject(node, fault, cluster)),
-        Event::Die(node) => cluster.add_fault(lasting(FaultKind::Kill, number(node))),
+        Event::Die(node) => cluster.add_fault(lasting_fault(FaultKind::Kill, number(node))),
         Event::Recover(node) => end_faults(number(node), cluster),
         Event::RecoverAll => cluster.end_faults(|_| true),
         Event::Accept(node) => {
@@ -97,7 +97,7 @@ fn cause(event: Event, cluster: &mut Cluster<'_>, probe: &Probe) -> anyhow::Resu
             end_faults(number(node), cluster);
             cluster.add_fault(Fault {
                 ends: PAUSE,
-                ..lasting(FaultKind::LostDisk, number(node))
+                ..lasting_fault(FaultKind::LostDisk, number(node))
             });
         }
     }
@@ -122,16 +122,18 @@ fn inject(node: usize, fault: model::Fault, cluster: &mut Cluster<'_>) {
     // The second variant of `CrawlingSyncs` takes 300 ms for a sync, and that of `UnreadableTable` returns
     // `EIO`. The first variant of `HungDisk` hangs the log.
     let (kind, severity) = match fault {
-        model::Fault::Slow => (FaultKind::CrawlingSyncs, SECOND_VARIANT),
+        model::Fault::Slow => (FaultKind::CrawlingSyncs, SECOND_VARIANT_SEVERITY),
         model::Fault::Hung => (FaultKind::HungDisk, 0.0),
-        model::Fault::Unreadable | model::Fault::Halted => (FaultKind::UnreadableTable, SECOND_VARIANT),
+        model::Fault::Unreadable | model::Fault::Halted => {
+            (FaultKind::UnreadableTable, SECOND_VARIANT_SEVERITY)
+        }
         model::Fault::Suspect | model::Fault::Accepted => {
             return cluster.hosts[node].machine.find_stale_table();
         }
     };
     cluster.add_fault(Fault {
         severity,
-        ..lasting(kind, node)
+        ..lasting_fault(kind, node)
     });
 }
 
@@ -147,10 +149,14 @@ fn end_faults(node: usize, cluster: &mut Cluster<'_>) {
 }
 
 /// Watches the servers until they have matched the model for a while. Returns how they differ if their time is up.
-fn settle(expected: &Settled, cluster: &mut Cluster<'_>, probe: &Probe) -> anyhow::Result<Option<String>> {
+fn wait_until_settled(
+    expected: &Settled,
+    cluster: &mut Cluster<'_>,
+    probe: &Probe,
+) -> anyhow::Result<Option<String>> {
     let deadline = cluster.now + SETTLED_WITHIN;
     let mut steady: Option<(Duration, Option<NodeId>)> = None;
-    while steady.is_none_or(|(since, _)| cluster.now < since + STEADY) {
+    while steady.is_none_or(|(since, _)| cluster.now < since + STAYS_SETTLED_FOR) {
         let began = cluster.now;
         let seen = observe(cluster, probe)?;
         let leader = seen.leader.filter(|_| !expected.able.is_empty());
@@ -167,7 +173,7 @@ fn settle(expected: &Settled, cluster: &mut Cluster<'_>, probe: &Probe) -> anyho
     Ok(None)
 }
 
-fn difference(expected: &Settled, seen: &Seen) -> Option<String> {
+fn difference(expected: &Settled, seen: &ClientView) -> Option<String> {
     if let Some(node) = (0..REPLICAS).find(|node| expected.answers[*node] != seen.answers[*node]) {
         return Some(match seen.answers[node] {
             true => format!("n{node} answers reads, which the model refuses"),
@@ -185,7 +191,7 @@ fn difference(expected: &Settled, seen: &Seen) -> Option<String> {
 }
 
 /// Asks each node for a key that no cache has, and sends a write and a linearizable read to whoever leads.
-fn observe(cluster: &mut Cluster<'_>, probe: &Probe) -> anyhow::Result<Seen> {
+fn observe(cluster: &mut Cluster<'_>, probe: &Probe) -> anyhow::Result<ClientView> {
     let partition = probe.partition;
     let hot = probe.key("hot", 0);
     let key = probe.key("unknown", cluster.now.as_millis() as u32);
@@ -213,9 +219,9 @@ fn observe(cluster: &mut Cluster<'_>, probe: &Probe) -> anyhow::Result<Seen> {
             answers(NodeId(0)),
             answers(NodeId(1)),
             answers(NodeId(2)),
-            timeout(PROMPT, serves)
+            timeout(ANSWER_TIMEOUT, serves)
         );
-        Ok(Seen {
+        Ok(ClientView {
             answers: [n0, n1, n2],
             leader: leader.ok().flatten(),
         })

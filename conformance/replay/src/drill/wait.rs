@@ -1,6 +1,6 @@
 //! Compares the reply to `WAIT` with what the disks hold after the power has failed.
 
-use super::lasting;
+use super::lasting_fault;
 use anyhow::{Context, ensure};
 use katakv_core::REPLICAS;
 use katakv_machines::{DATA, STEP};
@@ -14,10 +14,10 @@ use std::path::Path;
 use std::time::Duration;
 
 /// The factor by which the default election timeouts are multiplied, so that no failover ends a `WAIT` early.
-pub(super) const TIMEOUTS: u32 = 20;
+pub(super) const ELECTION_TIMEOUT_FACTOR: u32 = 20;
 
 /// Longer than the second of silence after which a leader stops counting a follower.
-const OUT_OF_TOUCH: Duration = Duration::from_millis(1300);
+const FOLLOWER_SILENCE: Duration = Duration::from_millis(1300);
 
 /// The value that is written. No log has these bytes for another reason.
 const VALUE: &str = "the-value-that-WAIT-covers";
@@ -79,7 +79,7 @@ impl Wait {
         let key = String::from_utf8_lossy(&probe.key("wait", 0)).into_owned();
         ask(cluster, format!("KATAKV LEVEL leader; SET {key} 0; WAIT 2 1000"))?;
         for follower in &replicas[1 + self.followers..] {
-            cluster.add_fault(lasting(FaultKind::CutFromPeers, *follower));
+            cluster.add_fault(lasting_fault(FaultKind::CutFromPeers, *follower));
         }
         cluster.run_until(STEP, || false)?;
         let reply = ask(cluster, format!("SET {key} {VALUE}"))?;
@@ -92,11 +92,11 @@ impl Wait {
         }
         match self.then {
             Then::Nothing => {}
-            Then::LeaderIsIsolated => cluster.add_fault(lasting(FaultKind::Isolation, replicas[0])),
+            Then::LeaderIsIsolated => cluster.add_fault(lasting_fault(FaultKind::Isolation, replicas[0])),
             Then::FollowerLosesItsDisk => {
                 cluster.run_until(10 * STEP, || false)?;
-                cluster.add_fault(lasting(FaultKind::LostDisk, replicas[2]));
-                cluster.run_until(OUT_OF_TOUCH, || false)?;
+                cluster.add_fault(lasting_fault(FaultKind::LostDisk, replicas[2]));
+                cluster.run_until(FOLLOWER_SILENCE, || false)?;
             }
         }
         let reply = ask(cluster, "WAIT 2 200".to_owned())?;
@@ -119,7 +119,7 @@ impl Wait {
         }
         let mut copies = 0;
         for follower in &replicas[1..] {
-            copies += usize::from(has_value(cluster, *follower)?);
+            copies += usize::from(value_survives_power_cut(cluster, *follower)?);
         }
         ensure!(
             counted <= copies,
@@ -136,7 +136,7 @@ impl Wait {
 }
 
 /// Cuts the power of `node`, and returns whether its log contains [`VALUE`].
-fn has_value(cluster: &mut Cluster<'_>, node: usize) -> anyhow::Result<bool> {
+fn value_survives_power_cut(cluster: &mut Cluster<'_>, node: usize) -> anyhow::Result<bool> {
     let host = &mut cluster.hosts[node];
     host.lose_power();
     host.machine.run(|| {

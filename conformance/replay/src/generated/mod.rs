@@ -78,9 +78,9 @@ pub fn all() -> Vec<Test> {
 /// The tests of one guarantee.
 pub fn of(guarantee: &Guarantee) -> Vec<Test> {
     let mut tests = Vec::new();
-    for (name, trace) in stored(guarantee) {
+    for (name, trace) in stored_traces(guarantee) {
         let cases = trace
-            .and_then(cases_of)
+            .and_then(replay_cases)
             .unwrap_or_else(|error| vec![("", Case::Outdated(error))]);
         tests.extend(cases.into_iter().map(|(suffix, case)| Test {
             name: format!("{name}{suffix}"),
@@ -127,7 +127,7 @@ fn how_to_update(Guarantee { name, .. }: &Guarantee) -> String {
 }
 
 /// The names and traces in the file of `guarantee`.
-fn stored(guarantee: &Guarantee) -> Vec<(&'static str, anyhow::Result<Trace>)> {
+fn stored_traces(guarantee: &Guarantee) -> Vec<(&'static str, anyhow::Result<Trace>)> {
     let parse = |text| {
         let trace = Trace::from_text(text).map_err(anyhow::Error::from);
         // The reader falls back on the rules of an earlier release, which it names as a mutant.
@@ -159,7 +159,7 @@ fn check_script(name: &str, trace: &Trace) -> anyhow::Result<()> {
 }
 
 /// Returns the ways in which `trace` is replayed, each with the suffix of its test's name.
-fn cases_of(trace: Trace) -> anyhow::Result<Vec<(&'static str, Case)>> {
+fn replay_cases(trace: Trace) -> anyhow::Result<Vec<(&'static str, Case)>> {
     let cluster = trace.cluster()?;
     let skip_reason = skip_reason_of_trace(&cluster, &trace.steps)?;
     let mut cases = vec![("", Case::Lockstep(trace.clone(), skip_reason))];
@@ -177,7 +177,7 @@ fn cases_of(trace: Trace) -> anyhow::Result<Vec<(&'static str, Case)>> {
 
 /// Returns the error of a test whose nodes ran on `engine`. The cause is in the first line, because CI
 /// systems show only that line.
-fn diverged(engine: &str, divergence: &Divergence) -> anyhow::Error {
+fn divergence_error(engine: &str, divergence: &Divergence) -> anyhow::Error {
     let Divergence {
         step,
         action,
@@ -213,7 +213,7 @@ impl Test {
             Case::Servers(trace) => serde_json::to_string(trace)?,
             _ => return self.replay(data_dir),
         };
-        once::unless_passed(description, || self.replay(data_dir))
+        once::replay_unless_passed(description, || self.replay(data_dir))
     }
 
     /// As [`Test::run`]. With a `binary`, each node is a process of that program, and takes only the steps of the model.
@@ -223,18 +223,18 @@ impl Test {
         };
         check_script(&self.name, trace)?;
         let replayed = harness::replay_on(binary, slice::from_ref(trace), data_dir, 1, |_| {});
-        replayed.map_err(|divergence| diverged("the program", &divergence))
+        replayed.map_err(|divergence| divergence_error("the program", &divergence))
     }
 
     fn replay(&self, data_dir: &Path) -> anyhow::Result<Coverage> {
         let with_server_steps = |schedule: &Schedule| {
             interleaved::replay(0, schedule, &data_dir.join("server-steps"))
-                .map_err(|divergence| diverged("Lockstep with server steps", &divergence))
+                .map_err(|divergence| divergence_error("Lockstep with server steps", &divergence))
         };
         match &self.case {
             Case::Lockstep(trace, _) => {
                 let coverage = harness::replay(slice::from_ref(trace), data_dir, 1, |_| {})
-                    .map_err(|divergence| diverged("Lockstep", &divergence))?;
+                    .map_err(|divergence| divergence_error("Lockstep", &divergence))?;
                 with_server_steps(&Schedule::of(trace.clone())?)?;
                 return Ok(coverage);
             }

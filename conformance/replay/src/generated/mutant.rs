@@ -1,6 +1,6 @@
 //! Turns a mutant's counterexample into a trace of the correct protocol, with a step in which the mutant does something else.
 
-use crate::real::answer_as;
+use crate::real::substitute_mutant_replies;
 use anyhow::ensure;
 use katakv_core::{Correct, Log, fate};
 use katakv_model_actors::{Action, Cluster, Msg, State, Transition, scopes};
@@ -11,16 +11,16 @@ use std::collections::{HashSet, VecDeque};
 use std::mem::discriminant;
 
 /// A search leaves out the deliveries that the correct protocol ignores. These bounds bring them back.
-const ALL_DELIVERIES: &str = "skip_no_op_deliveries=false,drop_dead_messages=false";
+const ALL_DELIVERIES_BOUNDS: &str = "skip_no_op_deliveries=false,drop_dead_messages=false";
 
 /// With these bounds, a query that changes nothing, such as a read with a token, is a step of the model.
-const QUESTIONS: &str = "no_ops=true";
+const QUERY_BOUNDS: &str = "no_ops=true";
 
 /// The most states after the counterexample that are searched for a step that shows the bug.
 const STATES_MAX: usize = 20_000;
 
 /// The correct protocol and a mutant, in the same scope.
-pub(super) struct Contrast {
+pub(super) struct MutantComparison {
     correct: Cluster,
     wrong: Cluster,
 }
@@ -29,33 +29,33 @@ pub(super) struct Contrast {
 pub(super) fn trace(mutant: &Mutant, counterexample: &Trace) -> anyhow::Result<Trace> {
     let own = scopes::by_name(&counterexample.scope)?;
     let scope = |bounds: &str| scopes::with(own, bounds).map(|it| it.name);
-    let mut bounds = format!("{ALL_DELIVERIES},{QUESTIONS}");
+    let mut bounds = format!("{ALL_DELIVERIES_BOUNDS},{QUERY_BOUNDS}");
     // A path to a stuck state may have used up the elections in which the bug shows.
     if matches!(mutant.caught_by, CaughtBy::Stuck) && own.pre_votes > 0 {
         bounds += &format!(",epochs={},pre_votes={}", own.epochs + 1, own.pre_votes + 2);
     }
     let widest = scope(&bounds)?;
-    let contrast = Contrast::new(mutant, widest)?;
+    let contrast = MutantComparison::new(mutant, widest)?;
     let (mut steps, end) = contrast.follow(&counterexample.steps);
     if !contrast.differs_in(&steps) {
         steps.extend(contrast.path_to_difference(end).into_iter().flatten());
     }
     ensure!(
-        contrast.is_shown_by(&steps),
+        contrast.is_mutant_exposed_by(&steps),
         "no step after its counterexample tells it from the correct protocol"
     );
-    for name in [own.name, scope(ALL_DELIVERIES)?, scope(QUESTIONS)?] {
-        if Contrast::new(mutant, name)?.follow(&steps).0 == steps {
+    for name in [own.name, scope(ALL_DELIVERIES_BOUNDS)?, scope(QUERY_BOUNDS)?] {
+        if MutantComparison::new(mutant, name)?.follow(&steps).0 == steps {
             return Ok(Trace::new(name, None, steps));
         }
     }
     Ok(Trace::new(widest, None, steps))
 }
 
-impl Contrast {
-    pub fn new(mutant: &Mutant, scope: &str) -> anyhow::Result<Contrast> {
+impl MutantComparison {
+    pub fn new(mutant: &Mutant, scope: &str) -> anyhow::Result<MutantComparison> {
         let scope = scopes::by_name(scope)?;
-        Ok(Contrast {
+        Ok(MutantComparison {
             correct: Cluster::new(scope, &Correct),
             wrong: Cluster::new(scope, mutant.rules),
         })
@@ -64,7 +64,7 @@ impl Contrast {
     /// Whether a replay of `steps` tells the mutant from the correct protocol. A replay also asks for the
     /// fate of each log's last entry. That query is not a step of the model, unless a client has written the
     /// entry.
-    pub fn is_shown_by(&self, steps: &[Action]) -> bool {
+    pub fn is_mutant_exposed_by(&self, steps: &[Action]) -> bool {
         let (_, end) = self.follow(steps);
         let nodes = || end.all().map(|replica| replica.node());
         let has_other_fate = |at| {
@@ -94,7 +94,7 @@ impl Contrast {
         };
         let mut effects = wrong.effects.to_vec();
         if let Action::NoOp { node, input } = action {
-            answer_as(
+            substitute_mutant_replies(
                 self.wrong.rules,
                 before.replica(*node).node(),
                 input,
@@ -125,7 +125,8 @@ impl Contrast {
         for wanted in steps {
             let enabled = self.enabled(&state);
             let same = enabled.iter().find(|action| *action == wanted);
-            if let Some(action) = same.or_else(|| enabled.iter().find(|action| is_alike(action, wanted)))
+            if let Some(action) =
+                same.or_else(|| enabled.iter().find(|action| is_similar_delivery(action, wanted)))
                 && let Some(next) = self.correct.perform(&state, action)
             {
                 state = next.state;
@@ -165,7 +166,7 @@ impl Contrast {
 }
 
 /// Whether both steps deliver the same kind of message, from the same sender to the same receiver.
-fn is_alike(one: &Action, other: &Action) -> bool {
+fn is_similar_delivery(one: &Action, other: &Action) -> bool {
     let outline = |action: &Action| match action {
         Action::Deliver {
             from,

@@ -9,7 +9,7 @@ static HAS_PASSED: Mutex<BTreeMap<String, Arc<Mutex<bool>>>> = Mutex::new(BTreeM
 
 /// Calls `replay`, unless a replay with the same `description` has passed. A failed replay runs again, so
 /// that each of its tests reports the failure in full.
-pub(super) fn unless_passed<T: Default>(
+pub(super) fn replay_unless_passed<T: Default>(
     description: String,
     replay: impl FnOnce() -> anyhow::Result<T>,
 ) -> anyhow::Result<T> {

@@ -12,11 +12,11 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A server's settings, with budgets for a long walk.
-const SERVER: &str =
+const SERVER_BOUNDS: &str =
     "server with network=Unordered,epochs=9,pre_votes=12,heartbeats=12,crashes=2,stores=[Kept,Lost]";
 
 /// The scripted sessions follow a walk with one of these bounds.
-const WALKS: [&str; 2] = [
+const WALK_BOUNDS: [&str; 2] = [
     "writes=6,reads=2,levels=[Leader,Quorum,All],batches=[1,2]",
     "writes=0,client={writes=[Leader,Leader],reads=6}",
 ];
@@ -125,7 +125,7 @@ fn is_in_main_job(goal: Goal) -> bool {
 
 /// Adds outages to `chosen` until they cover every feasible goal that `is_wanted`. Each added outage covers
 /// as many open goals as possible. Ties go to the work and load that are rarest so far.
-fn cover(mut chosen: Vec<Outage>, is_wanted: fn(Goal) -> bool) -> Vec<Outage> {
+fn cover_goals(mut chosen: Vec<Outage>, is_wanted: fn(Goal) -> bool) -> Vec<Outage> {
     let mut candidates: BTreeMap<Goal, Vec<Outage>> = BTreeMap::new();
     for outage in Outage::all() {
         for goal in goals(&outage).into_iter().filter(|goal| is_wanted(*goal)) {
@@ -159,12 +159,12 @@ fn cover(mut chosen: Vec<Outage>, is_wanted: fn(Goal) -> bool) -> Vec<Outage> {
     chosen
 }
 
-fn of_main_job() -> Vec<Outage> {
-    cover(Vec::new(), is_in_main_job)
+fn main_job_outages() -> Vec<Outage> {
+    cover_goals(Vec::new(), is_in_main_job)
 }
 
 /// Returns the guarantee that `outage` puts most at risk.
-fn guarantee_of(outage: &Outage) -> &'static str {
+fn guarantee_at_risk(outage: &Outage) -> &'static str {
     match outage.work {
         _ if outage.timeouts.is_some() => "failover",
         Work::Election | Work::Congestion | Work::Idleness | Work::Move => "failover",
@@ -174,7 +174,12 @@ fn guarantee_of(outage: &Outage) -> &'static str {
 }
 
 fn name_of(outage: &Outage) -> String {
-    name(&[guarantee_of(outage), "outage", &outage.to_string(), "on servers"])
+    name(&[
+        guarantee_at_risk(outage),
+        "outage",
+        &outage.to_string(),
+        "on servers",
+    ])
 }
 
 /// Returns the test for `outage`. The outage's name decides its seed and its walk, so a test stays the same
@@ -182,7 +187,7 @@ fn name_of(outage: &Outage) -> String {
 fn test(outage: &Outage) -> Test {
     let seed = crc32c::crc32c(outage.to_string().as_bytes());
     let mut trace = if outage.load.follows_trace() {
-        after_walk(WALKS[seed as usize % WALKS.len()], seed.into())
+        walk_server_trace(WALK_BOUNDS[seed as usize % WALK_BOUNDS.len()], seed.into())
     } else {
         ServerTrace::of(Trace::new("server", None, Vec::new()))
     };
@@ -194,20 +199,24 @@ fn test(outage: &Outage) -> Test {
     }
 }
 
-fn after_walk(bounds: &str, number: u64) -> ServerTrace {
+fn walk_server_trace(bounds: &str, number: u64) -> ServerTrace {
     let servers_can_follow = |steps: &[Action], before: &State| {
         steps
             .split_last()
             .is_none_or(|(last, earlier)| skip_reason_of_step(earlier, before, last).is_none())
     };
-    ServerTrace::of(walk_in(&format!("{SERVER},{bounds}"), number, servers_can_follow))
+    ServerTrace::of(walk_in(
+        &format!("{SERVER_BOUNDS},{bounds}"),
+        number,
+        servers_can_follow,
+    ))
 }
 
 /// The outages of `guarantee` that the main job runs.
 pub(super) fn tests(guarantee: &str) -> Vec<Test> {
-    of_main_job()
+    main_job_outages()
         .iter()
-        .filter(|it| guarantee_of(it) == guarantee)
+        .filter(|it| guarantee_at_risk(it) == guarantee)
         .map(test)
         .collect()
 }
@@ -215,7 +224,7 @@ pub(super) fn tests(guarantee: &str) -> Vec<Test> {
 /// Selects outages that cover every feasible pair, and returns the tests of those with `filter` in their
 /// names.
 pub fn all_pairs(filter: &str) -> Vec<Test> {
-    let outages = cover(of_main_job(), |_| true);
+    let outages = cover_goals(main_job_outages(), |_| true);
     outages
         .iter()
         .filter(|it| name_of(it).contains(filter))
@@ -237,9 +246,9 @@ mod tests {
 
     #[test]
     fn the_main_job_has_every_kind_of_fault_and_all_pairs_take_few_runs() {
-        let kinds = BTreeSet::from_iter(of_main_job().iter().map(|it| it.kind));
+        let kinds = BTreeSet::from_iter(main_job_outages().iter().map(|it| it.kind));
         assert!(kinds.iter().eq(FaultKind::value_variants()), "{kinds:?}");
-        let chosen = cover(of_main_job(), |_| true);
+        let chosen = cover_goals(main_job_outages(), |_| true);
         let covered = |outages: &[Outage]| BTreeSet::from_iter(outages.iter().flat_map(goals));
         assert_eq!(covered(&chosen), covered(&Outage::all()));
         let faults_and_work = kinds.len() * Work::value_variants().len();

@@ -1,6 +1,6 @@
 //! Selects a guarantee's traces by what they cover. Each is a shortest path, if possible one that whole servers can take.
 
-use super::{HEADING, mutant, name, script, stored};
+use super::{HEADING, mutant, name, script, stored_traces};
 use anyhow::Context;
 use katakv_core::{Branch, Correct, Coverage, Rules};
 use katakv_model_actors::cluster::observed::Watcher;
@@ -57,7 +57,7 @@ const FOR_BRANCHES: [(&str, &[&str]); 3] = [
 const STATES_MAX: usize = 100_000;
 
 /// A trace, and why it was selected.
-struct Selected {
+struct SelectedTrace {
     name: String,
     about: String,
     trace: Trace,
@@ -70,9 +70,9 @@ pub fn select(guarantee: &Guarantee) -> anyhow::Result<(String, usize)> {
     for (title, about, scope) in goals(guarantee)? {
         progress.show(|| format!("searching: {title}"));
         let goal = Goal::named(title).context("a scope names an unknown witness")?;
-        let steps = shortest(|| Cluster::new(scope, &Correct), goal)
+        let steps = shortest_path(|| Cluster::new(scope, &Correct), goal)
             .with_context(|| format!("“{title}” never happens in {}", scope.name))?;
-        selected.push(Selected {
+        selected.push(SelectedTrace {
             name: name(&[guarantee.name, title]),
             about,
             trace: Trace::new(scope.name, None, steps),
@@ -80,7 +80,7 @@ pub fn select(guarantee: &Guarantee) -> anyhow::Result<(String, usize)> {
     }
     for mutant in mutants_of(guarantee) {
         progress.show(|| format!("searching: {}", mutant.name));
-        selected.push(Selected {
+        selected.push(SelectedTrace {
             name: name(&[guarantee.name, "mutant", mutant.name]),
             about: format!(
                 "The correct protocol takes the steps that show this bug: {}.",
@@ -99,11 +99,11 @@ pub fn select(guarantee: &Guarantee) -> anyhow::Result<(String, usize)> {
     }
     progress.clear();
     // Scripts select tests by name, so a stored test stays for as long as the model takes its trace.
-    for (name, trace) in stored(guarantee) {
+    for (name, trace) in stored_traces(guarantee) {
         if let Ok(trace) = trace
             && selected.iter().all(|it| it.name != name)
         {
-            selected.push(Selected {
+            selected.push(SelectedTrace {
                 name: name.to_owned(),
                 about: "Kept from an earlier selection.".to_owned(),
                 trace,
@@ -114,7 +114,7 @@ pub fn select(guarantee: &Guarantee) -> anyhow::Result<(String, usize)> {
         "Written by `katakv-conformance generate --guarantee {}`.\n",
         guarantee.name
     );
-    for Selected { name, about, trace } in &selected {
+    for SelectedTrace { name, about, trace } in &selected {
         text += &format!("\n\n{HEADING}{name}\n{about}\n\n{}", script::of(trace)?);
     }
     Ok((text, selected.len()))
@@ -145,14 +145,17 @@ pub(super) fn mutants_of(guarantee: &Guarantee) -> impl Iterator<Item = &'static
 }
 
 fn counterexample(mutant: &'static Mutant) -> Option<Trace> {
-    let for_servers = path(for_servers(mutant_search::cluster(mutant)), Goal::Violation);
+    let for_servers = path(
+        restrict_to_server_steps(mutant_search::cluster(mutant)),
+        Goal::Violation,
+    );
     for_servers
         .map(|steps| Trace::new(mutant.scope, None, steps))
         .or_else(|| trace_source::of_mutant(mutant))
 }
 
 /// Adds a trace for each branch that `scope` takes, and that no `selected` trace does.
-fn add_branches(guarantee: &Guarantee, scope: &str, selected: &mut Vec<Selected>) -> anyhow::Result<()> {
+fn add_branches(guarantee: &Guarantee, scope: &str, selected: &mut Vec<SelectedTrace>) -> anyhow::Result<()> {
     // Include the deliveries without effect, because many branches only ignore a message.
     let joint = if scope.contains(" with ") { "," } else { " with " };
     let mut scope = scopes::by_name(&format!("{scope}{joint}skip_no_op_deliveries=false"))?;
@@ -160,14 +163,14 @@ fn add_branches(guarantee: &Guarantee, scope: &str, selected: &mut Vec<Selected>
     loop {
         let covered = branches_of(selected.iter().map(|it| &it.trace))?;
         let cluster = || {
-            let recorder = Recorder::leaked();
+            let recorder = BranchRecorder::leaked();
             let mut cluster = Cluster::new(scope, recorder);
             cluster
                 .watchers
-                .push(Box::new(OtherBranch(recorder, covered.clone())));
+                .push(Box::new(NewBranchDetector(recorder, covered.clone())));
             cluster
         };
-        let Some(steps) = shortest(cluster, Goal::Flagged) else {
+        let Some(steps) = shortest_path(cluster, Goal::Flagged) else {
             return Ok(());
         };
         let trace = Trace::new(scope.name, None, steps);
@@ -181,7 +184,7 @@ fn add_branches(guarantee: &Guarantee, scope: &str, selected: &mut Vec<Selected>
             .chars()
             .flat_map(|letter| letter.is_uppercase().then_some(' ').into_iter().chain([letter]))
             .collect();
-        selected.push(Selected {
+        selected.push(SelectedTrace {
             name: name(&[guarantee.name, "branch", &words]),
             about: format!("The last step takes the branch {branch} of the core."),
             trace,
@@ -189,8 +192,8 @@ fn add_branches(guarantee: &Guarantee, scope: &str, selected: &mut Vec<Selected>
     }
 }
 
-fn shortest(cluster: impl Fn() -> Cluster, goal: Goal) -> Option<Vec<Action>> {
-    path(for_servers(cluster()), goal).or_else(|| path(cluster(), goal))
+fn shortest_path(cluster: impl Fn() -> Cluster, goal: Goal) -> Option<Vec<Action>> {
+    path(restrict_to_server_steps(cluster()), goal).or_else(|| path(cluster(), goal))
 }
 
 fn path(cluster: Cluster, goal: Goal) -> Option<Vec<Action>> {
@@ -201,7 +204,7 @@ fn path(cluster: Cluster, goal: Goal) -> Option<Vec<Action>> {
 }
 
 /// Restricts `cluster` to the steps that whole servers can take.
-fn for_servers(mut cluster: Cluster) -> Cluster {
+fn restrict_to_server_steps(mut cluster: Cluster) -> Cluster {
     struct ServersCanFollow;
 
     impl Watcher for ServersCanFollow {
@@ -217,16 +220,16 @@ fn for_servers(mut cluster: Cluster) -> Cluster {
 
 /// Flags the state after a step that takes a branch outside the given set. The model computes each step of a
 /// replica once, so the recorder sees only its first occurrence, which is the one on the shortest path.
-struct OtherBranch(&'static Recorder, BTreeSet<Branch>);
+struct NewBranchDetector(&'static BranchRecorder, BTreeSet<Branch>);
 
-impl Watcher for OtherBranch {
+impl Watcher for NewBranchDetector {
     /// Discards the branches that were recorded so far, because the setup tries steps that it does not take.
     fn begins(&self, _: &Cluster, _: &mut State, _: Arrival<'_>) {
         self.0.take();
     }
 
     fn admits(&self, _: &Cluster, state: &mut State, _: Arrival<'_>) -> bool {
-        let OtherBranch(recorder, covered) = self;
+        let NewBranchDetector(recorder, covered) = self;
         if !recorder.take().is_subset(covered) {
             state.flag();
         }
@@ -238,7 +241,7 @@ impl Watcher for OtherBranch {
 pub(super) fn branches_of<'a>(
     traces: impl IntoIterator<Item = &'a Trace>,
 ) -> anyhow::Result<BTreeSet<Branch>> {
-    let recorder = Recorder::leaked();
+    let recorder = BranchRecorder::leaked();
     let mut branches = BTreeSet::new();
     for trace in traces {
         let correct = trace.cluster()?;
@@ -257,11 +260,11 @@ pub(super) fn branches_of<'a>(
 
 /// The correct rules, which note each branch that a step takes.
 #[derive(Default)]
-struct Recorder(Mutex<BTreeSet<Branch>>);
+struct BranchRecorder(Mutex<BTreeSet<Branch>>);
 
-impl Recorder {
+impl BranchRecorder {
     /// A `Cluster` needs `'static` rules.
-    fn leaked() -> &'static Recorder {
+    fn leaked() -> &'static BranchRecorder {
         Box::leak(Box::default())
     }
 
@@ -270,13 +273,13 @@ impl Recorder {
     }
 }
 
-impl Rules for Recorder {
+impl Rules for BranchRecorder {
     fn coverage(&self) -> Option<&dyn Coverage> {
         Some(self)
     }
 }
 
-impl Coverage for Recorder {
+impl Coverage for BranchRecorder {
     fn reached(&self, branch: Branch) {
         self.0
             .lock()

@@ -4,7 +4,7 @@
 use super::select::{branches_of, goals, mutants_of};
 use super::*;
 use crate::real::{Mismatch, RealCluster};
-use crate::shrink::possible;
+use crate::shrink::without_impossible_steps;
 use katakv_core::{Branch, Correct};
 use katakv_model_actors::{Action, DynRules};
 use katakv_model_process::panic_guard::guard_panic;
@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 const AGAIN: &str = "run `.ci/regenerate`, which checks the model before it stores the tests again";
 
 fn traces(guarantee: &Guarantee) -> BTreeMap<&'static str, Trace> {
-    stored(guarantee)
+    stored_traces(guarantee)
         .into_iter()
         .map(|(name, trace)| (name, trace.unwrap()))
         .collect()
@@ -42,8 +42,12 @@ fn each_scenario_witness_and_mutant_has_a_trace_that_shows_what_its_name_says() 
         }
         for mutant in mutants_of(guarantee) {
             let trace = trace_of(&[guarantee.name, "mutant", mutant.name]);
-            let contrast = mutant::Contrast::new(mutant, &trace.scope).unwrap();
-            assert!(contrast.is_shown_by(&trace.steps), "{}: {AGAIN}", mutant.name);
+            let contrast = mutant::MutantComparison::new(mutant, &trace.scope).unwrap();
+            assert!(
+                contrast.is_mutant_exposed_by(&trace.steps),
+                "{}: {AGAIN}",
+                mutant.name
+            );
         }
     }
 }
@@ -111,7 +115,7 @@ fn fails_on_nodes_with(rules: &'static DynRules, trace: &Trace, data_dir: &Path)
     for action in cluster.prelude() {
         take(&mut nodes, &action).expect(&trace.scope);
     }
-    nodes.build_in(rules);
+    nodes.install_mutant(rules);
     trace.steps.iter().any(|action| take(&mut nodes, action).is_err())
 }
 
@@ -129,8 +133,13 @@ fn the_test_of_each_mutant_fails_with_that_mutant() {
                 check_script(&name, &wrong)
                     .is_err_and(|error| error.to_string().contains("sends writes to n0"))
             } else if ONLY_IN_THE_MODEL.contains(&mutant.name) {
-                harness::replay(&[possible(&wrong).unwrap()], dir.path(), 1, |_| {})
-                    .is_err_and(|it| it.step > 0)
+                harness::replay(
+                    &[without_impossible_steps(&wrong).unwrap()],
+                    dir.path(),
+                    1,
+                    |_| {},
+                )
+                .is_err_and(|it| it.step > 0)
             } else {
                 assert!(!fails_on_nodes_with(&Correct, trace, dir.path()), "{name}");
                 fails_on_nodes_with(mutant.rules, trace, dir.path())

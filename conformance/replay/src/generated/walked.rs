@@ -11,7 +11,7 @@ use katakv_model_trace::Trace;
 const CHECKPOINTS: [ServerStep; 2] = [Checkpoint { worker: 0 }, Checkpoint { worker: 1 }];
 
 /// Server steps that leave a piece of work half done, or just done.
-const WORK: [(&str, &[&[ServerStep]]); 7] = [
+const BACKGROUND_WORK: [(&str, &[&[ServerStep]]); 7] = [
     ("during flush", &[&[Store]]),
     ("as flush ends", &[&[Store, Store]]),
     ("during table merge", &[&[Merge, Store, Store, Store]]),
@@ -25,7 +25,7 @@ const WORK: [(&str, &[&[ServerStep]]); 7] = [
 ];
 
 /// After the fault, the node answers reads, finishes its work, and must survive a power failure.
-const AFTERWARDS: [&[ServerStep]; 3] = [
+const STEPS_AFTER_FAULT: [&[ServerStep]; 3] = [
     &[Read, Store, Store, Store],
     &CHECKPOINTS,
     &[Log, PowerFailure { syncs_ago: 0 }, Read],
@@ -77,10 +77,10 @@ pub fn tests(guarantee: &str) -> Vec<Test> {
         });
     };
     for fault in FAULTS.iter().filter(|fault| fault.guarantee == guarantee) {
-        let hit = (0..WALKS_SEARCHED).find_map(|number| fault.hit_in(walk(number)));
-        for (during, work) in WORK {
+        let hit = (0..WALKS_SEARCHED).find_map(|number| fault.find_first_hit(walk(number)));
+        for (during, work) in BACKGROUND_WORK {
             let hit = hit.clone().context("no walk through the model has this fault");
-            let schedule = hit.and_then(|(trace, at)| interrupted(work, trace, at));
+            let schedule = hit.and_then(|(trace, at)| interruption_schedule(work, trace, at));
             add(
                 &[&format!("{} {during}", fault.name)],
                 schedule.map(Case::ServerSteps),
@@ -105,7 +105,7 @@ pub fn tests(guarantee: &str) -> Vec<Test> {
 impl Fault {
     /// Finds the first step of `trace` at which this fault hits a node with unflushed changes. Returns the
     /// trace up to where that node has synced its log, and the index of that step.
-    fn hit_in(&self, mut trace: Trace) -> Option<(Trace, usize)> {
+    fn find_first_hit(&self, mut trace: Trace) -> Option<(Trace, usize)> {
         let states = trace.replay(&trace.cluster().ok()?).ok()?;
         let at = (0..trace.steps.len()).find(|at| {
             let node = trace.steps[*at].node();
@@ -125,7 +125,7 @@ impl Fault {
 
 /// Returns a schedule in which the step with index `at` interrupts `work`, which the step's node begins just
 /// before. A copy of that node's disk must be able to recover at that moment.
-fn interrupted(work: &[&[ServerStep]], trace: Trace, at: usize) -> anyhow::Result<Schedule> {
+fn interruption_schedule(work: &[&[ServerStep]], trace: Trace, at: usize) -> anyhow::Result<Schedule> {
     let node = trace.steps[at].node();
     let inserted = |after, steps: &[&[ServerStep]]| {
         steps
@@ -135,7 +135,7 @@ fn interrupted(work: &[&[ServerStep]], trace: Trace, at: usize) -> anyhow::Resul
     };
     let server_steps = inserted(at, work)
         .chain(inserted(at, &[&[PowerFailure { syncs_ago: 0 }]]))
-        .chain(inserted(trace.steps.len(), &AFTERWARDS))
+        .chain(inserted(trace.steps.len(), &STEPS_AFTER_FAULT))
         .collect();
     Ok(Schedule {
         server_steps,

@@ -26,7 +26,7 @@ pub use walks::{WORKLOADS, walk, walk_in};
 
 use crate::harness::Divergence;
 use crate::model_run::ModelRun;
-use crate::real::{Mismatch, Moment, RealCluster, ServerStep, is_at_client, stepped};
+use crate::real::{Mismatch, Moment, RealCluster, ServerStep, is_at_client, on_stepped_platform};
 use katakv_core::{PARTITIONS, Partition};
 use katakv_model_actors::{Action, State};
 use katakv_model_process::panic_guard::guard_panic;
@@ -51,7 +51,7 @@ pub fn replay(
         action: "before the first step".to_owned(),
         mismatch: Mismatch::Assertion,
     });
-    let (result, reached) = stepped(|| guard_panic(|| take_steps(schedule, data_dir, &mut at)));
+    let (result, reached) = on_stepped_platform(|| guard_panic(|| take_steps(schedule, data_dir, &mut at)));
     match result {
         Some(Ok(())) => return Ok(reached),
         Some(Err(mismatch)) => at.mismatch = mismatch,
@@ -65,7 +65,7 @@ fn take_steps(schedule: &Schedule, data_dir: &Path, at: &mut Divergence) -> Resu
     let mut model = ModelRun::new(trace)?;
     model.follow(trace);
     let is_valid = model.impossible_step(trace).is_none()
-        && schedule::realizable(&trace.steps) == trace.steps.len()
+        && schedule::realizable_prefix_len(&trace.steps) == trace.steps.len()
         && schedule.partition < PARTITIONS
         && schedule
             .server_steps
@@ -80,7 +80,7 @@ fn take_steps(schedule: &Schedule, data_dir: &Path, at: &mut Divergence) -> Resu
     let mut states = vec![model.state_after(0)];
     let (prelude, path) = model.path.split_at(model.prelude.len());
     for step in prelude {
-        real.repeat(cluster, &step.action, &step.transition)?;
+        real.repeat_checked_step(cluster, &step.action, &step.transition)?;
         states.push(&step.transition.state);
     }
     for taken in 0..=path.len() {
@@ -95,14 +95,14 @@ fn take_steps(schedule: &Schedule, data_dir: &Path, at: &mut Divergence) -> Resu
         };
         if let Some(step) = step.filter(|step| !is_at_client(&step.action)) {
             at.action = step.action.to_string();
-            real.repeat(cluster, &step.action, &step.transition)?;
+            real.repeat_checked_step(cluster, &step.action, &step.transition)?;
             let node = step.action.node();
-            if schedule.reads_first(taken, node) {
+            if schedule.is_compared_before_flush(taken, node) {
                 real.compare_node(&moment(node), touches_store(&step.action, &states))?;
             }
         }
         let mut compactable = BTreeMap::new();
-        for inserted in schedule.after(taken) {
+        for inserted in schedule.server_steps_after(taken) {
             at.action = format!("after which {} {}", inserted.node, inserted.step);
             let now = moment(inserted.node);
             real.server_step(inserted.step, &now, compactable.entry(inserted.node).or_default())

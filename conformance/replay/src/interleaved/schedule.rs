@@ -34,7 +34,7 @@ pub struct Inserted {
 impl Schedule {
     /// Inserts server steps into `trace`, whose checksum is the seed.
     pub fn of(mut trace: Trace) -> anyhow::Result<Schedule> {
-        trace.steps.truncate(realizable(&trace.steps));
+        trace.steps.truncate(realizable_prefix_len(&trace.steps));
         let states = trace.replay(&trace.cluster()?)?;
         let mut random = StdRng::seed_from_u64(checksum(&trace).into());
         // One node does little background work, so that changes pile up in its memtable.
@@ -51,7 +51,7 @@ impl Schedule {
                 node == lazy,
             );
             while random.random_bool(another) {
-                server_steps.extend(burst(&mut random).into_iter().map(|step| Inserted {
+                server_steps.extend(random_burst(&mut random).into_iter().map(|step| Inserted {
                     after,
                     node,
                     step,
@@ -77,12 +77,15 @@ impl Schedule {
 
     /// Whether `node` is compared right after the first `steps` steps. A read sorts the memtable, so the flusher
     /// must sometimes come first. The comparison then follows the flusher's step.
-    pub fn reads_first(&self, steps: usize, node: NodeId) -> bool {
-        self.after(steps).next().map(|next| (next.node, next.step)) != Some((node, ServerStep::Store))
+    pub fn is_compared_before_flush(&self, steps: usize, node: NodeId) -> bool {
+        self.server_steps_after(steps)
+            .next()
+            .map(|next| (next.node, next.step))
+            != Some((node, ServerStep::Store))
     }
 
     /// The server steps between the first `steps` steps of the trace and the next one.
-    pub fn after(&self, steps: usize) -> impl Iterator<Item = &Inserted> {
+    pub fn server_steps_after(&self, steps: usize) -> impl Iterator<Item = &Inserted> {
         self.server_steps
             .iter()
             .filter(move |inserted| inserted.after == steps)
@@ -105,7 +108,7 @@ fn burst_probability(before: &MemNode, after: &MemNode, is_lazy: bool) -> f64 {
 }
 
 /// Chooses a burst: a few server steps in a row. Single steps alone would seldom complete a flush or a purge.
-fn burst(random: &mut StdRng) -> Vec<ServerStep> {
+fn random_burst(random: &mut StdRng) -> Vec<ServerStep> {
     use ServerStep::{BrokenTransfer, Checkpoint, Log, Merge, PowerFailure, Read, Store};
     let workers = if random.random() { [0, 1] } else { [1, 0] };
     let [one, other] = workers.map(|worker| Checkpoint { worker });
@@ -131,7 +134,7 @@ fn burst(random: &mut StdRng) -> Vec<ServerStep> {
 /// Returns the length of the prefix of `steps` whose faults are only power failures. The model also loses
 /// synced data: a whole disk, or a store that an earlier crash has kept. Only the plain replay takes such a
 /// step, by editing the files.
-pub(super) fn realizable(steps: &[Action]) -> usize {
+pub(super) fn realizable_prefix_len(steps: &[Action]) -> usize {
     let mut kept = BTreeSet::new();
     let is_realizable = |action: &&Action| {
         match action {

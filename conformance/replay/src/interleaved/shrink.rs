@@ -3,7 +3,7 @@
 use super::{Schedule, replay};
 use crate::harness::Divergence;
 use crate::real::Mismatch;
-use crate::shrink::{ShrunkTrace, possible};
+use crate::shrink::{ShrunkTrace, without_impossible_steps};
 use katakv_model_process::terminal::ParallelProgress;
 use katakv_model_search::shrink::fewer_steps;
 use std::path::{Path, PathBuf};
@@ -57,7 +57,7 @@ pub fn shrink(schedule: &Schedule, divergence: Box<Divergence>, data_dir: &Path)
 fn with_model_steps(whole: &Schedule, mut kept: Vec<usize>) -> Option<Schedule> {
     let mut schedule = whole.clone();
     schedule.trace.steps = kept.iter().map(|at| whole.trace.steps[*at].clone()).collect();
-    schedule.trace = possible(&schedule.trace)?;
+    schedule.trace = without_impossible_steps(&schedule.trace)?;
     let mut remaining = schedule.trace.steps.iter().peekable();
     kept.retain(|at| remaining.next_if_eq(&&whole.trace.steps[*at]).is_some());
     for inserted in &mut schedule.server_steps {
@@ -90,7 +90,7 @@ impl Shrunk {
             text += &line;
             text.extend(
                 self.schedule
-                    .after(taken)
+                    .server_steps_after(taken)
                     .map(|it| format!("    + {} {}\n", it.node, it.step)),
             );
         }

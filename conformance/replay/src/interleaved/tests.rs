@@ -1,4 +1,4 @@
-use super::schedule::{Inserted, may_flush, realizable};
+use super::schedule::{Inserted, may_flush, realizable_prefix_len};
 use super::*;
 use katakv_core::{Index, NodeId};
 use katakv_model_actors::{Loss, StoreAfterCrash};
@@ -54,9 +54,9 @@ fn a_store_is_lost_only_as_far_as_it_was_not_flushed() {
     let [kept, lost] = [StoreAfterCrash::Kept, StoreAfterCrash::Lost].map(crash);
     let compact = Action::Compact { node: N0 };
     let steps = [&lost, &kept, &compact, &lost, &kept, &lost].map(Action::clone);
-    assert_eq!(realizable(&steps), 5);
+    assert_eq!(realizable_prefix_len(&steps), 5);
     assert_eq!(
-        realizable(&[Action::Lose {
+        realizable_prefix_len(&[Action::Lose {
             node: N0,
             loss: Loss::Disk
         }]),
@@ -77,10 +77,11 @@ fn a_power_failure_keeps_only_a_finished_flush_and_is_compared_with_the_model() 
     model.follow(&trace);
     let cluster = &model.cluster;
     let states = Vec::from_iter((0..=model.path.len()).map(|steps| model.state_after(steps)));
-    stepped(|| {
+    on_stepped_platform(|| {
         let mut real = RealCluster::with_background(dir.path(), cluster, Partition(3), 300).unwrap();
         for step in &model.path {
-            real.repeat(cluster, &step.action, &step.transition).unwrap();
+            real.repeat_checked_step(cluster, &step.action, &step.transition)
+                .unwrap();
         }
         let now = Moment {
             cluster,
@@ -187,7 +188,10 @@ fn the_store_is_read_after_each_change_unless_the_flusher_runs_first() {
         node: N0,
         step: ServerStep::Store,
     }];
-    assert_eq!([1, 2].map(|steps| schedule.reads_first(steps, N0)), [false, true]);
+    assert_eq!(
+        [1, 2].map(|steps| schedule.is_compared_before_flush(steps, N0)),
+        [false, true]
+    );
     let cluster = schedule.trace.cluster().unwrap();
     let (empty, leading) = (cluster.empty(), cluster.initial());
     assert!(touches_store(&Action::Sync { node: N0 }, &[&empty, &leading]));

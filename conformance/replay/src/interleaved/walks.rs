@@ -1,7 +1,7 @@
 //! Long paths through the model. A scope that can be exhausted has one or two writes, which leave a store little
 //! to get wrong. These paths overwrite and delete keys, and let replicas fall behind until they need snapshots.
 
-use super::schedule::realizable;
+use super::schedule::realizable_prefix_len;
 use katakv_core::{Correct, NodeId, Role, Timer};
 use katakv_model_actors::{Action, CLIENT, Cluster, State, scopes};
 use katakv_model_trace::Trace;
@@ -34,7 +34,7 @@ const PHASE_STEPS: u32 = 16;
 pub fn walk(number: u64) -> Trace {
     let (_, workload) = WORKLOADS[number as usize % WORKLOADS.len()];
     walk_in(&format!("base with {BOUNDS},{workload}"), number, |steps, _| {
-        realizable(steps) == steps.len()
+        realizable_prefix_len(steps) == steps.len()
     })
 }
 

@@ -43,7 +43,8 @@ impl Budget {
 
     /// Charges `action` to its bound. `replica` is the state of its node before the step.
     pub fn spend(&mut self, action: &Action, replica: &MemNode) {
-        let asks = self.scope.limits.pre_vote || self.only_asks(replica) || asks_as_learner(replica);
+        let asks =
+            self.scope.limits.pre_vote || self.only_checks_membership(replica) || asks_as_learner(replica);
         let left = &mut self.left;
         let (bound, spent) = match action {
             Action::Write { count, .. } => (&mut left.writes, *count),
@@ -76,7 +77,7 @@ impl Budget {
     }
 
     /// Whether `replica` may not campaign, and at most asks whether it is still a member.
-    fn only_asks(&self, replica: &MemNode) -> bool {
+    fn only_checks_membership(&self, replica: &MemNode) -> bool {
         self.scope.moves > 0 && !(replica.membership().is_voter() && replica.members().counts(replica.id()))
     }
 
@@ -84,7 +85,7 @@ impl Budget {
     pub fn may_fire(&self, timer: Timer, replica: &MemNode) -> bool {
         match timer {
             Timer::Heartbeat => self.left.heartbeats > 0,
-            Timer::Election if self.only_asks(replica) => {
+            Timer::Election if self.only_checks_membership(replica) => {
                 self.left.pre_votes > 0 && !replica.is_empty_learner()
             }
             Timer::Election => {
@@ -121,7 +122,7 @@ impl Budget {
     /// The model drops nothing while a disk may still be lost, because a rebuilt replica accepts old messages
     /// again. It also keeps the messages that are answered in any epoch: a removed replica gets an answer,
     /// and an empty learner gives one.
-    pub fn drops(&self, message: &Message, to: &MemNode, epoch: Epoch) -> bool {
+    pub fn drops_as_stale(&self, message: &Message, to: &MemNode, epoch: Epoch) -> bool {
         let is_answered = match message {
             Message::PreVote { .. } | Message::RequestVote { .. } => self.scope.moves > 0,
             Message::Append { .. } => to.is_empty_learner() && to.start_id().is_some(),

@@ -6,7 +6,7 @@ pub mod server_steps;
 
 use super::enabled_steps::EnabledSteps;
 use super::mismatch::Mismatch;
-use super::mistake::answer_as;
+use super::mistake::substitute_mutant_replies;
 use super::network::SimulatedNetwork;
 use super::node::{NodeError, RealNode, node_index};
 use super::program::Host;
@@ -55,10 +55,10 @@ impl RealCluster {
         siblings: u8,
     ) -> Result<RealCluster, NodeError> {
         let host = binary.map_or(Host::Here, |binary| Host::Process(binary.to_owned()));
-        RealCluster::on(&host, data_dir, cluster, siblings, Partition(0))
+        RealCluster::start_on_host(&host, data_dir, cluster, siblings, Partition(0))
     }
 
-    fn on(
+    fn start_on_host(
         host: &Host,
         data_dir: &Path,
         cluster: &Cluster,
@@ -95,7 +95,7 @@ impl RealCluster {
     }
 
     /// Makes the nodes run the mutant `mistake` from now on.
-    pub fn build_in(&mut self, mistake: &'static DynRules) {
+    pub fn install_mutant(&mut self, mistake: &'static DynRules) {
         for node in &mut self.nodes {
             node.mistake = Some(mistake);
         }
@@ -134,7 +134,7 @@ impl RealCluster {
 
     /// Compares the whole state of every node with the model's `state`, and the nodes' answers to queries.
     pub fn compare_states(&mut self, cluster: &Cluster, state: &State) -> Result<(), Mismatch> {
-        self.assume(cluster, state);
+        self.adopt_fault_assumptions(cluster, state);
         for node in &mut self.nodes {
             compare(node, self.partition, state, node.replica().id())?;
         }
@@ -146,7 +146,7 @@ impl RealCluster {
 
     /// Takes a step and compares only its effects. In an earlier trace with the same prefix,
     /// [`RealCluster::perform`] has already compared the state after this step.
-    pub fn repeat(
+    pub fn repeat_checked_step(
         &mut self,
         cluster: &Cluster,
         action: &Action,
@@ -157,7 +157,7 @@ impl RealCluster {
         }
         self.execute(cluster, action, expected)?;
         let id = action.node();
-        self.nodes[node_index(id)].assume(expected.state.replica(id).node());
+        self.nodes[node_index(id)].cache_replica(expected.state.replica(id).node());
         self.enabled_steps.drop_stale(&self.nodes, &mut self.network);
         Ok(())
     }
@@ -178,7 +178,7 @@ impl RealCluster {
                         if *expected.state.replica(id).flushed() == Default::default() {
                             node.forget_flushed(partition);
                         }
-                        node.go_back((*records).into())?;
+                        node.roll_back_disk((*records).into())?;
                     }
                     Loss::Disk | Loss::Record => {
                         node.lose_disk(expected.state.history.losses.into())?;
@@ -216,7 +216,7 @@ impl RealCluster {
             .drop_refused(mistake.map_or(&Correct, |mistake| mistake.rules()));
         self.enabled_steps
             .step_taken(action, self.nodes[node_index(id)].replica(), &effects);
-        same_effects(id, &expected.effects[..], &effects[..])
+        compare_effects(id, &expected.effects[..], &effects[..])
     }
 
     /// Gives a restarted node its first inputs, and connects it to its peers. Returns the effects.
@@ -239,8 +239,8 @@ impl RealCluster {
     }
 
     /// Takes from the model which faults may happen in `state`.
-    pub fn assume(&mut self, cluster: &Cluster, state: &State) {
-        self.enabled_steps.assume(cluster, state);
+    pub fn adopt_fault_assumptions(&mut self, cluster: &Cluster, state: &State) {
+        self.enabled_steps.adopt_fault_assumptions(cluster, state);
     }
 
     /// Compares the steps that the real nodes could take next with `enabled`, the model's steps.
@@ -265,9 +265,9 @@ impl RealCluster {
         let mut expected = Vec::new();
         let mut replica = state.replica(node).node().clone();
         cluster.rules.step(&mut replica, input.clone(), &mut expected);
-        answer_as(cluster.rules, &replica, &input, &mut expected);
+        substitute_mutant_replies(cluster.rules, &replica, &input, &mut expected);
         let effects = self.input(node, input)?;
-        same_effects(node, &expected, &effects)
+        compare_effects(node, &expected, &effects)
     }
 
     /// Gives a node an input. Returns its effects in the model's terms, decoded from what it wrote and sent.
@@ -283,7 +283,7 @@ impl RealCluster {
                         node.records.set_last_epoch(hard.epoch);
                     }
                     if let Some(Base::Installed(snapshot)) = &mut record.base {
-                        snapshot.state = node.inline(partition, &snapshot.state);
+                        snapshot.state = node.inline_snapshot(partition, &snapshot.state);
                     }
                     Effect::Persist(record)
                 }
@@ -345,7 +345,7 @@ pub fn is_at_client(action: &Action) -> bool {
     action.node() == katakv_model_actors::CLIENT || matches!(action, Action::ClientRequest { .. })
 }
 
-fn same_effects(node: NodeId, model: &[Effect], real: &[Effect]) -> Result<(), Mismatch> {
+fn compare_effects(node: NodeId, model: &[Effect], real: &[Effect]) -> Result<(), Mismatch> {
     if model == real {
         return Ok(());
     }

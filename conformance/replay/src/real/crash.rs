@@ -70,7 +70,7 @@ impl CrashPoint {
     }
 
     /// Writes `tail` behind the surviving records.
-    pub fn leave(&self, segment: &Path, tail: Tail) -> io::Result<()> {
+    pub fn write_tail(&self, segment: &Path, tail: Tail) -> io::Result<()> {
         let mut bytes = match tail {
             Tail::Torn => self.lost[..self.oldest / 2].to_vec(),
             Tail::Zeroed => {
@@ -123,7 +123,7 @@ mod tests {
             (Tail::Zeroed, [1, 1, 2, 0, 3, 3]),
             (Tail::Repeated, [1, 1, 1, 1, 0, 0]),
         ] {
-            point.leave(segment, tail).unwrap();
+            point.write_tail(segment, tail).unwrap();
             assert_eq!(fs::read(segment).unwrap(), bytes(&left), "{tail:?}");
             assert!(!point.is_erased(segment).unwrap(), "{tail:?}");
         }
@@ -140,7 +140,7 @@ mod tests {
             ..record(1)
         };
         let point = CrashPoint::read(segment, Some(record(0)), &[in_next_segment]).unwrap();
-        point.leave(segment, Tail::Repeated).unwrap();
+        point.write_tail(segment, Tail::Repeated).unwrap();
         assert!(point.is_erased(segment).unwrap());
     }
 }

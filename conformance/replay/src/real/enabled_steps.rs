@@ -73,7 +73,7 @@ impl EnabledSteps {
 
     /// Takes from the model which faults cannot happen in `state`. Which faults may overlap, and how far a
     /// disk may roll back, are assumptions that no node can show.
-    pub fn assume(&mut self, cluster: &Cluster, state: &State) {
+    pub fn adopt_fault_assumptions(&mut self, cluster: &Cluster, state: &State) {
         self.budget.rules = cluster.rules;
         self.excluded_faults.clear();
         for node in state.all().map(|replica| replica.node().id()) {
@@ -98,7 +98,8 @@ impl EnabledSteps {
     pub fn drop_stale(&self, nodes: &[RealNode], network: &mut SimulatedNetwork) {
         network.drop_stale(|Envelope { to, message, .. }| {
             let to = &nodes[node_index(*to)];
-            self.budget.drops(message, to.replica(), to.records.durable().1)
+            self.budget
+                .drops_as_stale(message, to.replica(), to.records.durable().1)
         });
     }
 
@@ -222,7 +223,7 @@ impl EnabledSteps {
                 let is_possible = |loss: &&Loss| match *loss {
                     Loss::Disk | &Loss::ALL_RECORDS => true,
                     Loss::Record => real.records.durable().0 > 1,
-                    Loss::Latest(records) => real.records.can_lose((*records).into()),
+                    Loss::Latest(records) => real.records.can_roll_back((*records).into()),
                 };
                 let losses = left.losses.1.iter().filter(is_possible);
                 steps.extend(losses.map(|loss| Action::Lose { node, loss: *loss }));

@@ -7,7 +7,7 @@ use katakv_node::driver::Replica;
 /// Returns a step function with the mutant's decisions, and with its edits of inputs, effects and answers.
 /// Those edits read `copy`, an in-memory copy of the replica. A mutant's bug in the disk, the store or
 /// recovery has no effect here.
-pub fn with_mistake(
+pub fn mutant_step_function(
     rules: &DynRules,
     mut copy: MemNode,
 ) -> impl FnOnce(&mut Replica, Input, &mut Vec<Effect>) {
@@ -28,19 +28,19 @@ pub fn with_mistake(
         }
         rules.edit_effects(&input, &copy, effects);
         if let Input::Requests(requests) = &input
-            && requests.iter().all(|request| request.id.0 > QUESTIONS_ABOVE)
+            && requests.iter().all(|request| request.id.0 > QUERY_IDS_ABOVE)
         {
-            answer_as(rules, &copy, &input, effects);
+            substitute_mutant_replies(rules, &copy, &input, effects);
         }
     }
 }
 
 /// The queries that the harness sends after each step have request ids above this one.
-const QUESTIONS_ABOVE: u64 = u64::MAX / 2;
+const QUERY_IDS_ABOVE: u64 = u64::MAX / 2;
 
 /// Replaces the replies in `effects` by the mutant's answers to the queries in `input`, where those differ
 /// from the correct answers.
-pub fn answer_as(rules: &DynRules, node: &MemNode, input: &Input, effects: &mut [Effect]) {
+pub fn substitute_mutant_replies(rules: &DynRules, node: &MemNode, input: &Input, effects: &mut [Effect]) {
     let Input::Requests(questions) = input else {
         return;
     };

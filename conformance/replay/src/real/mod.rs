@@ -31,10 +31,10 @@ mod program;
 mod records;
 mod snapshots;
 
-pub(super) use background::stepped;
+pub(super) use background::on_stepped_platform;
 pub use cluster::RealCluster;
 pub use cluster::server_steps::{Moment, ServerStep};
 pub(super) use cluster::{fork, is_at_client};
 pub use mismatch::Mismatch;
-pub use mistake::answer_as;
+pub use mistake::substitute_mutant_replies;
 pub use program::Process;

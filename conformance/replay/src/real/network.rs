@@ -60,7 +60,7 @@ impl SimulatedNetwork {
         self.starts.clear();
     }
 
-    fn starts_of(&mut self, node: NodeId) -> &mut Incarnations {
+    fn incarnations_mut(&mut self, node: NodeId) -> &mut Incarnations {
         let first = || Incarnations::new(Incarnation(0));
         self.starts.entry(node).or_insert_with(first)
     }
@@ -81,7 +81,7 @@ impl SimulatedNetwork {
             [NodeFrame::Message(frame)] => (frame.partition, frame.message.clone()),
             _ => (partition, message),
         };
-        let sender = self.starts_of(from);
+        let sender = self.incarnations_mut(from);
         let starts = katakv_policy::incarnation::Envelope {
             connection: sender.own().0,
             from: Some(sender.own()),
@@ -107,7 +107,7 @@ impl SimulatedNetwork {
     /// Several incarnations of a node may have sent the same message. As in the model, this delivers the
     /// newest copy of a rollback check's question, and the oldest copy of any other message.
     pub fn deliver(&mut self, from: NodeId, to: NodeId, message: &Message) -> Option<Envelope> {
-        let positions = (0..self.envelopes.len()).filter(|position| self.is_first(*position));
+        let positions = (0..self.envelopes.len()).filter(|position| self.is_next_in_order(*position));
         let mut equal = positions.filter(|position| self.envelopes[*position].carries(from, to, message));
         let position = if message.is_question() {
             equal.next_back()
@@ -118,18 +118,18 @@ impl SimulatedNetwork {
             NetworkKind::Duplicating => self.envelopes[position].clone(),
             NetworkKind::Ordered | NetworkKind::Unordered => self.envelopes.remove(position),
         };
-        self.starts_of(to).deliver(from, envelope.starts, message);
+        self.incarnations_mut(to).deliver(from, envelope.starts, message);
         Some(envelope)
     }
 
     /// The messages that may arrive next.
     pub fn deliverable(&self) -> impl Iterator<Item = &Envelope> {
-        let positions = (0..self.envelopes.len()).filter(|position| self.is_first(*position));
+        let positions = (0..self.envelopes.len()).filter(|position| self.is_next_in_order(*position));
         positions.map(|position| &self.envelopes[position])
     }
 
     /// Whether nothing has to arrive before the message at `position`. An ordered network keeps the order of each connection.
-    fn is_first(&self, position: usize) -> bool {
+    fn is_next_in_order(&self, position: usize) -> bool {
         let connection = |envelope: &Envelope| (envelope.from, envelope.to, envelope.starts.connection);
         let mut before = self.envelopes[..position].iter();
         self.kind != NetworkKind::Ordered
@@ -146,7 +146,7 @@ impl SimulatedNetwork {
     /// Gives `node` its next incarnation, with new connections. The messages that it has sent before stay in
     /// flight.
     pub fn restart(&mut self, node: NodeId) {
-        let starts = self.starts_of(node);
+        let starts = self.incarnations_mut(node);
         *starts = Incarnations::new(Incarnation(starts.own().0 + 1));
     }
 

@@ -2,7 +2,7 @@
 
 use super::background::Background;
 use super::crash::{CrashPoint, Tail};
-use super::mistake::with_mistake;
+use super::mistake::mutant_step_function;
 use super::program::{Host, Program};
 use super::records::Records;
 use katakv_codec as codec;
@@ -61,7 +61,7 @@ pub struct RealNode {
 }
 
 /// The name of the snapshot through which a lost store gets its flushed data back.
-const FLUSHED: u64 = 1 << 32;
+const FLUSHED_SNAPSHOT_NAME: u64 = 1 << 32;
 
 const OPEN: &str = "a node is open between two steps";
 
@@ -147,7 +147,7 @@ impl RealNode {
             self.note(&done);
         }
         let mistake = match self.mistake {
-            Some(rules) => Some(with_mistake(rules, self.read(partition)?.clone())),
+            Some(rules) => Some(mutant_step_function(rules, self.read(partition)?.clone())),
             None => None,
         };
         let done = match (self.program(), mistake) {
@@ -200,7 +200,7 @@ impl RealNode {
     }
 
     /// Returns a received snapshot with its data inline, which is the form that the model uses.
-    pub fn inline(&self, partition: Partition, snapshot: &SnapshotData) -> SnapshotData {
+    pub fn inline_snapshot(&self, partition: Partition, snapshot: &SnapshotData) -> SnapshotData {
         let staged = match snapshot {
             SnapshotData::Stored(name) => self.staged.get(&(partition, *name)),
             SnapshotData::Inline(_) => None,
@@ -237,9 +237,13 @@ impl RealNode {
             stage(*partition, *name, pages)?;
         }
         for (partition, flushed) in &self.flushed {
-            stage(*partition, FLUSHED, std::slice::from_ref(&flushed.items))?;
+            stage(
+                *partition,
+                FLUSHED_SNAPSHOT_NAME,
+                std::slice::from_ref(&flushed.items),
+            )?;
             let store = &mut partitions[usize::from(partition.0)];
-            store.install(flushed.applied, &SnapshotData::Stored(FLUSHED));
+            store.install(flushed.applied, &SnapshotData::Stored(FLUSHED_SNAPSHOT_NAME));
             store.quarantine(flushed.quarantine.clone());
         }
         Ok(stores.flush()?)
@@ -280,14 +284,14 @@ impl RealNode {
         let crash_point = CrashPoint::read(&segment, last, &lost)?;
         let mut recovered = Vec::new();
         for tail in crash_point.partial_tails() {
-            crash_point.leave(&segment, *tail)?;
+            crash_point.write_tail(&segment, *tail)?;
             recovered.push(Program::recover(self.host.binary(), &self.setup)?);
             assert!(crash_point.is_erased(&segment)?, "recovery cuts what is torn");
         }
         if recovered.first() != recovered.last() {
             return Err(NodeError::OtherRecords);
         }
-        crash_point.leave(&segment, Tail::Repeated)?;
+        crash_point.write_tail(&segment, Tail::Repeated)?;
         self.start()?;
         assert!(crash_point.is_erased(&segment)?, "recovery cuts what is repeated");
         Ok(())
@@ -300,7 +304,7 @@ impl RealNode {
 
     /// Rolls the node's disk back: crashes the node, and restarts it without its last `records` synced
     /// records. The store keeps only what it had flushed.
-    pub fn go_back(&mut self, records: usize) -> Result<(), NodeError> {
+    pub fn roll_back_disk(&mut self, records: usize) -> Result<(), NodeError> {
         self.open = None;
         if self.records.loses_rebuild(records) {
             self.records = Records::default();
@@ -308,7 +312,7 @@ impl RealNode {
             fs::remove_dir_all(&self.setup.dir)?;
             return self.start();
         }
-        let lost = self.records.go_back(records);
+        let lost = self.records.roll_back(records);
         if let [first, .., last] | [first @ last] = &lost[..] {
             assert_eq!(
                 first.segment, last.segment,
@@ -325,7 +329,7 @@ impl RealNode {
 
     /// Answers the replica's rollback check in place of its peers. The replica has made no claims in the
     /// unused `partition`, so it need not ask them.
-    fn answer_questions(&mut self, partition: Partition) -> Result<(), NodeError> {
+    fn answer_rollback_check(&mut self, partition: Partition) -> Result<(), NodeError> {
         for from in Vec::from_iter(self.read(partition)?.unanswered()) {
             let epoch = Epoch::ZERO;
             let claim = PeerClaim::default();
@@ -340,7 +344,7 @@ impl RealNode {
     /// Starts the replica of `partition` for the first time, with the inputs that the model's `unstarted`
     /// replica gets. Syncs the record that a joining replica writes.
     pub fn first_start(&mut self, partition: Partition, unstarted: &Replica) -> Result<(), NodeError> {
-        self.answer_questions(partition)?;
+        self.answer_rollback_check(partition)?;
         for input in unstarted.first_inputs(self.read(partition)?) {
             self.handle(partition, Input::Start(input))?;
         }
@@ -381,14 +385,16 @@ impl RealNode {
     pub fn read(&mut self, partition: Partition) -> Result<&MemNode, NodeError> {
         let mut node = self.program().state(partition)?;
         if node.staged().is_some() {
-            node = node.to_mem(node.store().clone(), |snapshot| self.inline(partition, snapshot));
+            node = node.to_mem(node.store().clone(), |snapshot| {
+                self.inline_snapshot(partition, snapshot)
+            });
         }
         Ok(self.replica.insert(node))
     }
 
     /// Caches `known` as the replica's state, which saves a [`RealNode::read`] if an earlier trace has found
     /// the two equal. Only the harness's bookkeeping uses this copy: every comparison reads the node again.
-    pub fn assume(&mut self, known: &MemNode) {
+    pub fn cache_replica(&mut self, known: &MemNode) {
         self.replica = Some(known.clone());
     }
 

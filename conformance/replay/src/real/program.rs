@@ -140,10 +140,10 @@ struct Greeting {
 
 impl Process {
     pub fn start(binary: &Path) -> Result<Process, NodeError> {
-        let mut process = Process::spawn(binary).map_err(failed)?;
+        let mut process = Process::spawn(binary).map_err(process_error)?;
         let Greeting { protocol, version } = process.answer()?;
         if protocol != PROTOCOL {
-            return Err(failed(format!(
+            return Err(process_error(format!(
                 "it has version {protocol} of the protocol, and not {PROTOCOL}"
             )));
         }
@@ -170,8 +170,11 @@ impl Process {
     }
 
     fn ask<T: DeserializeOwned>(&mut self, command: &Command) -> Result<T, NodeError> {
-        let line = serde_json::to_string(command).map_err(failed)? + "\n";
-        self.lines.get_mut().write_all(line.as_bytes()).map_err(broken)?;
+        let line = serde_json::to_string(command).map_err(process_error)? + "\n";
+        self.lines
+            .get_mut()
+            .write_all(line.as_bytes())
+            .map_err(explain_socket_error)?;
         self.answer()
     }
 
@@ -181,14 +184,14 @@ impl Process {
             .take(LINE_BYTES_MAX)
             .read_until(b'\n', &mut line)
         {
-            Ok(0) => return Err(broken(io::ErrorKind::BrokenPipe.into())),
+            Ok(0) => return Err(explain_socket_error(io::ErrorKind::BrokenPipe.into())),
             Ok(_) => {}
-            Err(error) => return Err(broken(error)),
+            Err(error) => return Err(explain_socket_error(error)),
         }
         match serde_json::from_slice(&line) {
             Ok(Answer::Ok(answer)) => Ok(answer),
-            Ok(Answer::Error(error)) => Err(failed(error)),
-            Err(error) => Err(failed(format!("its line is no answer: {error}"))),
+            Ok(Answer::Error(error)) => Err(process_error(error)),
+            Err(error) => Err(process_error(format!("its line is no answer: {error}"))),
         }
     }
 }
@@ -202,16 +205,16 @@ impl Drop for Process {
 }
 
 /// Turns an `error` of the socket into an error that says what has happened to the child process.
-fn broken(error: io::Error) -> NodeError {
+fn explain_socket_error(error: io::Error) -> NodeError {
     match error.kind() {
-        io::ErrorKind::WouldBlock => failed(format!("it has not answered for {ANSWER_TIMEOUT:?}")),
+        io::ErrorKind::WouldBlock => process_error(format!("it has not answered for {ANSWER_TIMEOUT:?}")),
         io::ErrorKind::BrokenPipe | io::ErrorKind::ConnectionReset => {
-            failed("it has ended without an answer")
+            process_error("it has ended without an answer")
         }
-        _ => failed(error),
+        _ => process_error(error),
     }
 }
 
-fn failed(why: impl ToString) -> NodeError {
+fn process_error(why: impl ToString) -> NodeError {
     NodeError::Process(why.to_string())
 }

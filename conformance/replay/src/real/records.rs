@@ -53,7 +53,7 @@ impl Records {
 
     /// Rolls the disk back by `records` synced records. Returns all lost records, including the unsynced
     /// ones, oldest first.
-    pub fn go_back(&mut self, records: usize) -> Vec<Appended> {
+    pub fn roll_back(&mut self, records: usize) -> Vec<Appended> {
         let kept = self.synced.len().saturating_sub(records);
         let mut lost: Vec<Appended> = self
             .synced
@@ -71,7 +71,7 @@ impl Records {
     }
 
     /// Whether the disk can roll back by `records` synced records.
-    pub fn can_lose(&self, records: usize) -> bool {
+    pub fn can_roll_back(&self, records: usize) -> bool {
         self.synced.len() >= self.floor + records
     }
 

@@ -1,8 +1,8 @@
-//! The real file system, with every sync of the log noted in [`Synced`]. `lsm-tree` opens its own files, so a
-//! finished write to the tree counts as durable.
+//! The real file system, with every sync of the log noted in [`SyncedFiles`]. `lsm-tree` opens its own files,
+//! so a finished write to the tree counts as durable.
 
 use super::store_tasks::PausingTree;
-use super::synced::{FileId, Synced};
+use super::synced::{FileId, SyncedFiles};
 use katakv_storage::disk::tree::Tree;
 use katakv_storage::disk::{self, Depth, Disk, File, Lock, Metadata, Mode};
 use std::cell::RefCell;
@@ -14,7 +14,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 /// The disk of a node, from one start until the next crash.
 #[derive(Debug)]
 pub(super) struct NodeDisk {
-    synced: Mutex<Synced>,
+    synced: Mutex<SyncedFiles>,
     pub is_off: Arc<AtomicBool>,
 }
 
@@ -29,26 +29,26 @@ fn current() -> Arc<NodeDisk> {
 impl NodeDisk {
     pub fn new(log_dir: PathBuf) -> io::Result<Arc<NodeDisk>> {
         Ok(Arc::new(NodeDisk {
-            synced: Synced::new(log_dir)?.into(),
+            synced: SyncedFiles::new(log_dir)?.into(),
             is_off: Arc::default(),
         }))
     }
 
     /// Runs `work` with this disk.
     pub fn enter<T>(self: &Arc<Self>, work: impl FnOnce() -> T) -> T {
-        static TRACKED: OnceLock<Tracked> = OnceLock::new();
+        static TRACKED: OnceLock<SyncTrackingDisk> = OnceLock::new();
         CURRENT.set(Some(Arc::clone(self)));
-        disk::enter(TRACKED.get_or_init(|| Tracked(disk::disk())), work)
+        disk::enter(TRACKED.get_or_init(|| SyncTrackingDisk(disk::disk())), work)
     }
 
-    pub fn synced(&self) -> MutexGuard<'_, Synced> {
+    pub fn synced(&self) -> MutexGuard<'_, SyncedFiles> {
         self.synced.lock().expect("tracking does not panic")
     }
 }
 
-struct Tracked(&'static dyn Disk);
+struct SyncTrackingDisk(&'static dyn Disk);
 
-impl Disk for Tracked {
+impl Disk for SyncTrackingDisk {
     fn open(&self, path: &Path, mode: Mode) -> io::Result<Box<dyn File>> {
         let file = self.0.open(path, mode)?;
         Ok(Box::new(TrackedFile(file, current().synced().track(path))))
@@ -143,7 +143,7 @@ mod tests {
         std::fs::write(&a, "....").unwrap();
         let node = NodeDisk::new(dir.path().to_owned()).unwrap();
         let left = |syncs_ago| {
-            let files = node.synced().image(syncs_ago).into_iter();
+            let files = node.synced().crash_image(syncs_ago).into_iter();
             String::from_iter(
                 files.map(|(name, bytes)| format!("{}={}", name.display(), bytes.escape_ascii())),
             )

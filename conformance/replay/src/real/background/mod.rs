@@ -21,7 +21,7 @@ mod platform;
 mod store_tasks;
 mod synced;
 
-pub use platform::stepped;
+pub use platform::on_stepped_platform;
 
 use anyhow::{Context, bail, ensure};
 use disk::NodeDisk;
@@ -72,7 +72,7 @@ pub struct Background {
 }
 
 impl Background {
-    /// Starts a node in `dir`. The caller must be within [`stepped`].
+    /// Starts a node in `dir`. The caller must be within [`on_stepped_platform`].
     pub fn open(dir: &Path, config: DriverConfig) -> anyhow::Result<(Lockstep, Background, Vec<Done>)> {
         let disk = NodeDisk::new(dir.join("wal"))?;
         // List `wal/newest`, as in a directory that this release has initialized, so that recovery makes all
@@ -228,7 +228,7 @@ impl Background {
         let dir = node_dir.join("wal");
         directory::remove(&dir)?;
         fs::create_dir(&dir)?;
-        let image = self.disk.synced().image(syncs_ago);
+        let image = self.disk.synced().crash_image(syncs_ago);
         image
             .iter()
             .try_for_each(|(name, bytes)| fs::write(dir.join(name), bytes))
@@ -264,7 +264,7 @@ mod tests {
             limits: Limits::default(),
         };
         let unsynced = setup.dir.join("wal/unsynced");
-        stepped(|| {
+        on_stepped_platform(|| {
             let (node, mut background, _) = Background::open(&setup.dir, setup.config()).unwrap();
             let ticket = node.driver().stores().request_sync();
             for _ in 0..2 {

@@ -13,15 +13,15 @@ use tokio::runtime::{Builder, Runtime};
 const UNUSED: &str = "the driver and the storage use no network, wall clock or randomness";
 
 thread_local! {
-    static REACHED: RefCell<BTreeSet<Mechanism>> = RefCell::default();
+    static REACHED_MECHANISMS: RefCell<BTreeSet<Mechanism>> = RefCell::default();
 }
 
 struct Stepped;
 
 /// Runs `work` on this platform. Also returns the mechanisms that `work` has reached on this thread.
-pub fn stepped<T>(work: impl FnOnce() -> T) -> (T, BTreeSet<Mechanism>) {
+pub fn on_stepped_platform<T>(work: impl FnOnce() -> T) -> (T, BTreeSet<Mechanism>) {
     let result = katakv_platform::enter(&Stepped, work);
-    (result, REACHED.take())
+    (result, REACHED_MECHANISMS.take())
 }
 
 /// A runtime whose clock jumps ahead whenever all its tasks wait.
@@ -65,7 +65,7 @@ impl Platform for Stepped {
     }
 
     fn reached(&self, mechanism: Mechanism) {
-        REACHED.with_borrow_mut(|reached| reached.insert(mechanism));
+        REACHED_MECHANISMS.with_borrow_mut(|reached| reached.insert(mechanism));
     }
 
     fn sizes(&self) -> &'static Sizes {

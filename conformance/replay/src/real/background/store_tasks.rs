@@ -3,7 +3,7 @@
 //! A pause is in the middle of a blocking call, so the tasks need a thread. That thread and the harness take
 //! turns, which keeps a replay deterministic.
 
-use super::platform::{run_for, stepped};
+use super::platform::{on_stepped_platform, run_for};
 use katakv_storage::disk::tree::{Tree, Version, Write};
 use std::cell::RefCell;
 use std::io;
@@ -15,7 +15,7 @@ use tokio::runtime::Runtime;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 /// How long the tasks run in one round. This is longer than they wait before they flush or reclaim space.
-const ROUND: Duration = Duration::from_secs(3);
+const ROUND_TIME: Duration = Duration::from_secs(3);
 
 /// Where the tasks wait for the harness.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,12 +27,13 @@ pub(super) enum Pause {
 
 thread_local! {
     /// The channels to and from the harness. They are set only on the thread of the tasks.
-    static HARNESS: RefCell<Option<(UnboundedSender<Pause>, mpsc::Receiver<()>)>> = RefCell::default();
+    static HARNESS_CHANNELS: RefCell<Option<(UnboundedSender<Pause>, mpsc::Receiver<()>)>> =
+        RefCell::default();
 }
 
 /// Waits for the next turn. Returns `false` at once if the node has stopped, or on the harness's own thread.
 fn pause(at: Pause) -> bool {
-    HARNESS.with_borrow(|harness| {
+    HARNESS_CHANNELS.with_borrow(|harness| {
         harness
             .as_ref()
             .is_some_and(|(pauses, turns)| pauses.send(at).is_ok() && turns.recv().is_ok())
@@ -52,9 +53,9 @@ impl StoreTasks {
         let (turn, turns) = mpsc::channel();
         let (paused, mut pauses) = unbounded_channel();
         let thread = thread::Builder::new().spawn(move || {
-            HARNESS.set(Some((paused, turns)));
+            HARNESS_CHANNELS.set(Some((paused, turns)));
             while pause(Pause::Idle) {
-                stepped(|| run_for(&runtime, ROUND));
+                on_stepped_platform(|| run_for(&runtime, ROUND_TIME));
             }
         })?;
         Ok(StoreTasks {

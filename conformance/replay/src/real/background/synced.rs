@@ -7,29 +7,29 @@ use std::sync::Arc;
 use std::{fs, io};
 
 /// The files of a directory after a power failure.
-pub(super) type Image = BTreeMap<OsString, Arc<[u8]>>;
+pub(super) type CrashImage = BTreeMap<OsString, Arc<[u8]>>;
 
-/// An index into [`Synced::contents`]. Like an inode, it stays the same when the file is renamed.
+/// An index into [`SyncedFiles::contents`]. Like an inode, it stays the same when the file is renamed.
 pub(super) type FileId = usize;
 
 #[derive(Debug, Default)]
-pub(super) struct Synced {
+pub(super) struct SyncedFiles {
     dir: PathBuf,
     /// The names that the running node sees.
     pub names: BTreeMap<PathBuf, FileId>,
     synced_names: BTreeMap<PathBuf, FileId>,
     contents: Vec<Arc<[u8]>>,
     /// For each recent sync, what a power failure during it would have left. The oldest comes first.
-    pub interrupted: Vec<Image>,
+    pub interrupted: Vec<CrashImage>,
 }
 
-impl Synced {
+impl SyncedFiles {
     /// Begins to track `dir`, whose present files count as synced.
-    pub fn new(dir: PathBuf) -> io::Result<Synced> {
+    pub fn new(dir: PathBuf) -> io::Result<SyncedFiles> {
         let entries = fs::read_dir(&dir).into_iter().flatten();
-        let mut synced = Synced {
+        let mut synced = SyncedFiles {
             dir,
-            ..Synced::default()
+            ..SyncedFiles::default()
         };
         for entry in entries {
             let path = entry?.path();
@@ -52,7 +52,7 @@ impl Synced {
     /// Notes a sync of the directory or file `path`.
     pub fn sync(&mut self, path: &Path) -> io::Result<()> {
         if path == self.dir {
-            self.interrupted.push(self.image(0));
+            self.interrupted.push(self.crash_image(0));
             self.synced_names = self.names.clone();
         }
         self.sync_file(self.names.get(path).copied())
@@ -64,22 +64,22 @@ impl Synced {
         };
         let written = fs::read(path)?;
         // A file system may persist names before anybody syncs them, and before their files' content.
-        self.contents[id] = torn(&self.contents[id], &written).into();
-        self.interrupted.push(self.with_names(&self.names));
+        self.contents[id] = torn_write(&self.contents[id], &written).into();
+        self.interrupted.push(self.image_with_names(&self.names));
         self.contents[id] = written.into();
         Ok(())
     }
 
     /// Returns what a power failure would leave: now if `syncs_ago` is 0, and otherwise during the sync that
     /// many syncs ago. Goes back no further than the oldest sync in `interrupted`.
-    pub fn image(&self, syncs_ago: usize) -> Image {
+    pub fn crash_image(&self, syncs_ago: usize) -> CrashImage {
         let earlier = self.interrupted.iter().rev().take(syncs_ago).next_back();
         earlier
             .cloned()
-            .unwrap_or_else(|| self.with_names(&self.synced_names))
+            .unwrap_or_else(|| self.image_with_names(&self.synced_names))
     }
 
-    fn with_names(&self, names: &BTreeMap<PathBuf, FileId>) -> Image {
+    fn image_with_names(&self, names: &BTreeMap<PathBuf, FileId>) -> CrashImage {
         let files = names
             .iter()
             .filter_map(|(path, id)| Some((path.file_name()?.into(), self.contents[*id].clone())));
@@ -88,7 +88,7 @@ impl Synced {
 }
 
 /// Simulates a torn write: returns `old` with the first half of the changes that lead to `new`.
-fn torn(old: &[u8], new: &[u8]) -> Vec<u8> {
+fn torn_write(old: &[u8], new: &[u8]) -> Vec<u8> {
     let changed = Vec::from_iter((0..new.len()).filter(|at| old.get(*at) != new.get(*at)));
     let middle = changed.get(changed.len() / 2).copied().unwrap_or(0);
     [&new[..middle], old.get(middle..).unwrap_or_default()].concat()

@@ -28,7 +28,7 @@ pub(super) struct Fork {
 }
 
 /// How many traces at the start of `later` can share the last crash of `trace`. Returns 0 if too few can.
-pub fn siblings(trace: &Trace, later: &[Trace]) -> u8 {
+pub fn sibling_count(trace: &Trace, later: &[Trace]) -> u8 {
     // The harness discards records and names snapshots in only one partition at a time. So traces cannot
     // share a crash that loses records, a lost disk, or a compaction.
     let is_shareable = |action: &Action| match action {
@@ -102,7 +102,7 @@ mod tests {
         let suite = Suite::named("tiny with start=Leading,levels=[Leader]").unwrap();
         let counts = (1..)
             .zip(&suite.traces)
-            .map(|(next, trace)| siblings(trace, &suite.traces[next..]));
+            .map(|(next, trace)| sibling_count(trace, &suite.traces[next..]));
         let least = counts.filter(|count| *count > 0).min();
         assert_eq!(least, Some(SIBLINGS_MIN));
         let data_dir = katakv_simulation::data_dir::temporary_in_memory().unwrap();

@@ -91,7 +91,7 @@ impl RealCluster {
         partition: Partition,
         segment_bytes: u64,
     ) -> Result<RealCluster, NodeError> {
-        RealCluster::on(
+        RealCluster::start_on_host(
             &Host::WithBackground { segment_bytes },
             data_dir,
             cluster,
@@ -172,7 +172,7 @@ impl RealCluster {
         for key in now.keys() {
             let model = now.state().replica(now.node).node().store().version(key);
             let real = driver.node(self.partition).store().version(key);
-            same(format_args!("the version of {key}"), model, real).map_err(NodeError::from)?;
+            ensure_equal(format_args!("the version of {key}"), model, real).map_err(NodeError::from)?;
             scans.extend([scan(key, None, 2), scan(&all, Some(key), 2)]);
         }
         self.query(now.cluster, now.state(), now.node, scans)
@@ -183,9 +183,9 @@ impl RealCluster {
 fn compare_recovered(real: &MemNode, now: &Moment<'_>, compactable: Index) -> anyhow::Result<()> {
     let model = now.state().replica(now.node);
     let disk = model.disk();
-    same("the recovered epoch", disk.hard().epoch, real.epoch())?;
-    same("the recovered vote", disk.hard().vote, real.hard().vote)?;
-    same("the recovered log", disk.log(), real.log())?;
+    ensure_equal("the recovered epoch", disk.hard().epoch, real.epoch())?;
+    ensure_equal("the recovered vote", disk.hard().vote, real.hard().vote)?;
+    ensure_equal("the recovered log", disk.log(), real.log())?;
 
     let applied = real.applied();
     ensure!(
@@ -201,7 +201,7 @@ fn compare_recovered(real: &MemNode, now: &Moment<'_>, compactable: Index) -> an
                 .map(|store| store.contents())
         }
     };
-    same(
+    ensure_equal(
         format_args!("the recovered store at {applied}"),
         expected,
         Some(real.store().contents()),
@@ -209,7 +209,7 @@ fn compare_recovered(real: &MemNode, now: &Moment<'_>, compactable: Index) -> an
     // An unsynced truncation may or may not have reached the quarantine on the disk.
     if disk.unsynced().is_empty() {
         let [model, real] = [model.node(), real].map(|node| node.store().in_quarantine());
-        same("the recovered quarantine", model, real)?;
+        ensure_equal("the recovered quarantine", model, real)?;
     }
     Ok(())
 }
@@ -218,7 +218,7 @@ fn compare_recovered(real: &MemNode, now: &Moment<'_>, compactable: Index) -> an
 /// it differs.
 const VALUE_BYTES_MAX: usize = 60;
 
-fn same<T: PartialEq + Debug>(what: impl fmt::Display, model: T, real: T) -> anyhow::Result<()> {
+fn ensure_equal<T: PartialEq + Debug>(what: impl fmt::Display, model: T, real: T) -> anyhow::Result<()> {
     if model != real {
         let mut sides = [&model, &real].map(|value| format!("{value:?}"));
         if sides.iter().any(|text| text.len() > VALUE_BYTES_MAX) {
@@ -234,7 +234,7 @@ fn same<T: PartialEq + Debug>(what: impl fmt::Display, model: T, real: T) -> any
 mod tests {
     use super::*;
     use crate::model_run::ModelRun;
-    use crate::real::background::stepped;
+    use crate::real::background::on_stepped_platform;
     use katakv_model_ui::trace_source;
     use std::assert_matches;
 
@@ -252,10 +252,11 @@ mod tests {
             may_flush: true,
         };
         assert_eq!(now.keys(), BTreeSet::from([cluster.key()]));
-        stepped(|| {
+        on_stepped_platform(|| {
             let mut real = RealCluster::with_background(dir.path(), cluster, Partition(0), 300).unwrap();
             for step in &model.path {
-                real.repeat(cluster, &step.action, &step.transition).unwrap();
+                real.repeat_checked_step(cluster, &step.action, &step.transition)
+                    .unwrap();
             }
             real.compare_node(&now, true).unwrap();
             let (background, driver) = real.nodes[0].background().unwrap();
