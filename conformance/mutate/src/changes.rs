@@ -7,9 +7,9 @@ use syn::spanned::Spanned;
 use syn::visit::Visit;
 
 /// The variable that has the name of the active change. Without it, the code is unchanged.
-pub const ACTIVE: &str = "KATAKV_SEEDED_BUG";
+pub const ACTIVE_CHANGE_VAR: &str = "KATAKV_SEEDED_BUG";
 /// The variable that has the name of a file. The changes in all functions that are called are noted there.
-pub const REACHED: &str = "KATAKV_SEEDED_BUGS_REACHED";
+pub const REACHED_FILE_VAR: &str = "KATAKV_SEEDED_BUGS_REACHED";
 
 /// Other code for a part of a function.
 pub struct Change {
@@ -19,25 +19,25 @@ pub struct Change {
     pub replace: String,
 }
 
-/// `source` with all of `changes` in it. A function that has some gets a second body for each, and chooses one when
-/// it is called, as [`ACTIVE`] says. The variable is read once, because some of these functions are called very
-/// often.
+/// `source` with all of `changes` in it. A function that has some gets a second body for each, and chooses
+/// one when it is called, as [`ACTIVE_CHANGE_VAR`] says. The variable is read once, because some of these
+/// functions are called very often.
 ///
 /// # Errors
 /// A change is not in a function, or in a `const` one, which cannot choose.
 pub fn insert(changes: &[Change], source: &str) -> anyhow::Result<String> {
-    let bodies = Bodies::of(source)?;
+    let bodies = FunctionBodies::of(source)?;
     let mut changed: BTreeMap<(usize, usize), Vec<&Change>> = BTreeMap::new();
     for change in changes {
         let body = bodies
-            .around(&change.place)
+            .enclosing_body(&change.place)
             .with_context(|| format!("{} is not in a function", change.name))?;
         changed.entry((body.start, body.end)).or_default().push(change);
     }
     let mut text = source.to_owned();
     // The last one first, so that the others keep their places.
     for ((start, end), changes) in changed.into_iter().rev() {
-        let mut chosen = chooser(changes.iter().map(|change| change.name.as_str()));
+        let mut chosen = dispatch_prologue(changes.iter().map(|change| change.name.as_str()));
         for Change { name, place, replace } in changes {
             let (before, after) = (&source[start..place.start], &source[place.end..end]);
             chosen += &format!("{name:?} => {before}{replace}{after}\n");
@@ -62,14 +62,14 @@ pub fn change_at(text: &str, at: usize) -> Option<String> {
 }
 
 /// How a function with `changes` begins.
-fn chooser<'a>(changes: impl Iterator<Item = &'a str>) -> String {
+fn dispatch_prologue<'a>(changes: impl Iterator<Item = &'a str>) -> String {
     let names: String = changes.flat_map(|name| [name, "\n"]).collect();
     let note = format!(
-        "if let Ok(file) = std::env::var({REACHED:?}) {{ \
+        "if let Ok(file) = std::env::var({REACHED_FILE_VAR:?}) {{ \
          let file = std::fs::File::options().append(true).create(true).open(file); \
          std::io::Write::write_all(&mut file.unwrap(), {names:?}.as_bytes()).unwrap(); }}"
     );
-    let read = format!("std::env::var({ACTIVE:?}).unwrap_or_default()");
+    let read = format!("std::env::var({ACTIVE_CHANGE_VAR:?}).unwrap_or_default()");
     format!(
         "static __MISTAKE: std::sync::LazyLock<String> = std::sync::LazyLock::new(|| {{ {note} {read} }}); \
          match __MISTAKE.as_str() {{\n"
@@ -79,17 +79,17 @@ fn chooser<'a>(changes: impl Iterator<Item = &'a str>) -> String {
 /// Where the bodies of a file's functions are that can have changes: not in `const` functions, and not in functions
 /// inside of others.
 #[derive(Default)]
-pub struct Bodies(Vec<Range<usize>>);
+pub struct FunctionBodies(Vec<Range<usize>>);
 
-impl Bodies {
-    pub fn of(source: &str) -> anyhow::Result<Bodies> {
-        let mut bodies = Bodies::default();
+impl FunctionBodies {
+    pub fn of(source: &str) -> anyhow::Result<FunctionBodies> {
+        let mut bodies = FunctionBodies::default();
         bodies.visit_file(&syn::parse_file(source)?);
         Ok(bodies)
     }
 
     /// The body that has `place` in it.
-    pub fn around(&self, place: &Range<usize>) -> Option<&Range<usize>> {
+    pub fn enclosing_body(&self, place: &Range<usize>) -> Option<&Range<usize>> {
         let mut bodies = self.0.iter();
         bodies.find(|body| body.start < place.start && place.end < body.end)
     }
@@ -101,7 +101,7 @@ impl Bodies {
     }
 }
 
-impl<'ast> Visit<'ast> for Bodies {
+impl<'ast> Visit<'ast> for FunctionBodies {
     fn visit_item_fn(&mut self, function: &'ast syn::ItemFn) {
         self.add(&function.sig, &function.block);
     }
@@ -130,7 +130,7 @@ mod tests {
             replace: "call(b, a)".into(),
         };
         let changes = [change("swapped", "call(a, b)"), change("\"b\" => a", "other()")];
-        let chooser = |name: &str| chooser([name].into_iter()).trim_end().to_owned();
+        let chooser = |name: &str| dispatch_prologue([name].into_iter()).trim_end().to_owned();
         let expected = [
             &format!("fn f() {{ {}", chooser("swapped")),
             r#""swapped" => { call(b, a) }"#,

@@ -54,7 +54,7 @@ fn run(command: Option<Command>) -> anyhow::Result<(&'static str, Part, bool)> {
             let part = Part {
                 text: mutation.to_string(),
                 summary: mutation.summary(),
-                holds: mutation.holds(),
+                holds: mutation.all_noticed(),
                 json: json!(mutation),
                 ..Part::default()
             };

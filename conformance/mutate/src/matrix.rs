@@ -1,6 +1,6 @@
 //! Builds the seeded bugs, makes one at a time active, and has the layers of tests look for it.
 
-use crate::changes::{ACTIVE, Change, insert};
+use crate::changes::{ACTIVE_CHANGE_VAR, Change, insert};
 use crate::place;
 use crate::run::passes;
 use crate::workspace::Workspace;
@@ -23,7 +23,7 @@ const HANG_TIMEOUT: Duration = Duration::from_secs(1200);
 
 /// The scopes to replay, each with its number of traces. Together they cover failovers, crashes of every
 /// kind, compaction, snapshots, and the client.
-const TRACES: [(&str, usize); 4] = [
+const REPLAYED_SCOPES: [(&str, usize); 4] = [
     ("takeover", 20),
     ("tiny", 120),
     ("compaction", 120),
@@ -31,7 +31,7 @@ const TRACES: [(&str, usize); 4] = [
 ];
 
 /// The packages whose tests look for the bugs.
-const TESTED: [&str; 8] = [
+const TESTED_PACKAGES: [&str; 8] = [
     "--package=katakv",
     "--package=katakv-client",
     "--package=katakv-driver",
@@ -115,7 +115,7 @@ impl Layers {
     /// Builds what the layers need: all of them, if none is chosen.
     fn new(data_dir: &Path, chosen: &[Layer], seeds: u64) -> anyhow::Result<Layers> {
         let mut traces = Vec::new();
-        for (scope, count) in TRACES {
+        for (scope, count) in REPLAYED_SCOPES {
             let suite = Suite::named(scope)?;
             traces.extend(sample(suite.traces, count).map(|(_, trace)| trace));
         }
@@ -144,7 +144,7 @@ impl Layers {
         if chosen.contains(&Layer::Suite) {
             for [target, _] in ALL.iter().map(|bug| &bug.tests) {
                 if !suites.contains_key(target.as_str()) {
-                    let tests = [&["test", "--no-run", "--release", target], &TESTED[..]].concat();
+                    let tests = [&["test", "--no-run", "--release", target], &TESTED_PACKAGES[..]].concat();
                     let built = workspace.build_without_errors(&tests)?.tests;
                     let programs = Vec::from_iter(built.into_iter().map(|test| test.path));
                     suites.insert(target.as_str(), programs);
@@ -169,7 +169,7 @@ impl Layers {
         let command = |program: &Path| {
             let mut command = Command::new(program);
             if let Some(bug) = bug {
-                command.env(ACTIVE, &bug.name);
+                command.env(ACTIVE_CHANGE_VAR, &bug.name);
             }
             command
         };

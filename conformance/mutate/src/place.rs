@@ -10,7 +10,7 @@ use std::ops::Range;
 pub fn change(bug: &SeededBug, source: &str) -> anyhow::Result<Change> {
     Ok(Change {
         name: bug.name.clone(),
-        place: place(bug, source)?,
+        place: replaced_range(bug, source)?,
         replace: bug.replace.clone(),
     })
 }
@@ -19,7 +19,7 @@ pub fn change(bug: &SeededBug, source: &str) -> anyhow::Result<Change> {
 ///
 /// Code is compared token by token: spaces, line breaks, comments and trailing commas do not count. So a
 /// bug survives rustfmt and lines that move. A changed identifier breaks it, and a test says so.
-fn place(bug: &SeededBug, source: &str) -> anyhow::Result<Range<usize>> {
+fn replaced_range(bug: &SeededBug, source: &str) -> anyhow::Result<Range<usize>> {
     let (code, find) = (tokens(source)?, tokens(&bug.find)?);
     let is_match = |window: &&[Token]| {
         window
@@ -110,7 +110,7 @@ mod tests {
             file: PathBuf::new(),
             tests: Default::default(),
         };
-        let place = |source: &str| place(&bug, source);
+        let place = |source: &str| replaced_range(&bug, source);
         let source = "fn f() { call(\n  a, // the first\n  b,\n); }";
         assert_eq!(&source[place(source).unwrap()], &source[9..source.len() - 3]);
         assert!(place("fn f() { call(a, c); }").is_err());

@@ -54,7 +54,7 @@ impl Workspace {
         change: impl Fn(&Path, &str) -> anyhow::Result<Option<String>>,
     ) -> anyhow::Result<Workspace> {
         let root = root();
-        let sources = files(&root).with_context(|| {
+        let sources = read_source_files(&root).with_context(|| {
             format!(
                 "the sources that this program was built from are needed in {}",
                 root.display()
@@ -73,7 +73,10 @@ impl Workspace {
             fs::create_dir(&copy)?;
             seed(&target.join("debug/build"), &dir.join("target/debug/build"))?;
         }
-        for path in files(&copy)?.keys().filter(|path| !sources.contains_key(*path)) {
+        for path in read_source_files(&copy)?
+            .keys()
+            .filter(|path| !sources.contains_key(*path))
+        {
             fs::remove_file(copy.join(path))?;
         }
         let mut wrong = Vec::new();
@@ -211,7 +214,7 @@ fn seed(from: &Path, to: &Path) -> std::io::Result<()> {
 }
 
 /// Every file below `root`, except for what Git and Cargo keep there.
-fn files(root: &Path) -> anyhow::Result<BTreeMap<PathBuf, Vec<u8>>> {
+fn read_source_files(root: &Path) -> anyhow::Result<BTreeMap<PathBuf, Vec<u8>>> {
     let (mut files, mut dirs) = (BTreeMap::new(), vec![root.to_owned()]);
     while let Some(dir) = dirs.pop() {
         for entry in fs::read_dir(dir)? {

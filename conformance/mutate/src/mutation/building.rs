@@ -9,16 +9,16 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 /// The options of Cargo for one package, or for all.
-pub(super) fn selected(package: Option<&str>) -> Vec<&str> {
+pub(super) fn package_options(package: Option<&str>) -> Vec<&str> {
     package.map_or(vec!["--workspace"], |package| vec!["--package", package])
 }
 
 /// The options of Cargo that select the targets with `test = false`, of one package or of the workspace.
-fn further_tests(package: Option<&str>) -> anyhow::Result<Vec<&'static str>> {
+fn extra_target_options(package: Option<&str>) -> anyhow::Result<Vec<&'static str>> {
     let Some(name) = package else {
         return Ok(vec!["--test=sweeps"]);
     };
-    let packages = packages::bottom_up(&root())?;
+    let packages = packages::in_dependency_order(&root())?;
     let has = |path| {
         packages
             .iter()
@@ -36,10 +36,10 @@ pub(super) fn build(
     tests: &[String],
     mistakes: &mut Vec<Mistake>,
 ) -> anyhow::Result<(Workspace, Vec<TestProgram>)> {
-    let mut cargo = [vec!["test", "--no-run"], selected(package)].concat();
+    let mut cargo = [vec!["test", "--no-run"], package_options(package)].concat();
     // No one command of Cargo selects both the default targets and further ones.
     let further = match tests {
-        [] => [cargo.clone(), further_tests(package)?].concat(),
+        [] => [cargo.clone(), extra_target_options(package)?].concat(),
         _ => Vec::new(),
     };
     for name in tests {
@@ -73,7 +73,7 @@ pub(super) fn build(
         }
         let blamed = errors
             .iter()
-            .flat_map(|error| blamed(error, mistakes, workspace.path()));
+            .flat_map(|error| suspected_mistakes(error, mistakes, workspace.path()));
         let broken = BTreeSet::from_iter(blamed);
         ensure!(
             !broken.is_empty(),
@@ -90,7 +90,7 @@ pub(super) fn build(
 
 /// The names of the mistakes that may have caused `error`, in the copy at `root`. If the compiler points at none, they are those
 /// of the first file that it names and that has any: a mistake can also break the signature of its function, or a caller.
-fn blamed(error: &CompilerError, mistakes: &[Mistake], root: &Path) -> Vec<String> {
+fn suspected_mistakes(error: &CompilerError, mistakes: &[Mistake], root: &Path) -> Vec<String> {
     let pointed_at = error.places.iter().find_map(|(file, byte)| {
         let text = std::fs::read_to_string(root.join(file)).ok()?;
         text.get(..*byte).and_then(|_| change_at(&text, *byte))
@@ -124,7 +124,7 @@ mod tests {
         let blamed = |places: &[(&str, usize)]| {
             let places = places.iter().map(|(file, byte)| (file.into(), *byte)).collect();
             let text = String::new();
-            blamed(&CompilerError { text, places }, &mistakes, root.path())
+            suspected_mistakes(&CompilerError { text, places }, &mistakes, root.path())
         };
         assert_eq!(
             blamed(&[("b.rs", 0), ("a.rs", text.find("wrong").unwrap())]),

@@ -26,7 +26,7 @@ pub fn check(root: &Path, mistakes: &[&str]) -> anyhow::Result<()> {
     // Each glob is a file, or all that is below a folder.
     unused.retain(|glob| !root.join(glob.trim_end_matches("/**")).exists());
     for pattern in &exclusions.exclude_re {
-        for case in cases(pattern)? {
+        for case in pattern_alternatives(pattern)? {
             let regex = Regex::new(&case)?;
             if !mistakes.iter().any(|name| regex.is_match(name)) {
                 unused.push(case);
@@ -42,10 +42,10 @@ pub fn check(root: &Path, mistakes: &[&str]) -> anyhow::Result<()> {
 }
 
 /// `pattern`, narrowed to each of its alternatives in turn. Otherwise `a|b` would hide that `b` is gone.
-fn cases(pattern: &str) -> anyhow::Result<Vec<String>> {
+fn pattern_alternatives(pattern: &str) -> anyhow::Result<Vec<String>> {
     let ast = ast::parse::Parser::new().parse(pattern);
     let ast = ast.with_context(|| format!("{FILE} has a wrong pattern"))?;
-    let cases = narrowed(pattern, &ast);
+    let cases = expand_alternatives(pattern, &ast);
     if cases.is_empty() {
         return Ok(vec![pattern.to_owned()]);
     }
@@ -53,11 +53,11 @@ fn cases(pattern: &str) -> anyhow::Result<Vec<String>> {
 }
 
 /// The text of `ast`, once for each alternative in it. Empty if `ast` has no alternatives.
-fn narrowed(pattern: &str, ast: &Ast) -> Vec<String> {
+fn expand_alternatives(pattern: &str, ast: &Ast) -> Vec<String> {
     let parts: Vec<&Ast> = match ast {
         Ast::Alternation(alternation) => {
-            let of_branch = |branch: &Ast| match narrowed(pattern, branch) {
-                cases if cases.is_empty() => vec![pattern[bytes(branch)].to_owned()],
+            let of_branch = |branch: &Ast| match expand_alternatives(pattern, branch) {
+                cases if cases.is_empty() => vec![pattern[byte_range(branch)].to_owned()],
                 cases => cases,
             };
             return alternation.asts.iter().flat_map(of_branch).collect();
@@ -69,15 +69,15 @@ fn narrowed(pattern: &str, ast: &Ast) -> Vec<String> {
     };
     let mut cases = Vec::new();
     for part in parts {
-        let before = &pattern[bytes(ast).start..bytes(part).start];
-        let after = &pattern[bytes(part).end..bytes(ast).end];
-        let inner = narrowed(pattern, part);
+        let before = &pattern[byte_range(ast).start..byte_range(part).start];
+        let after = &pattern[byte_range(part).end..byte_range(ast).end];
+        let inner = expand_alternatives(pattern, part);
         cases.extend(inner.iter().map(|case| format!("{before}{case}{after}")));
     }
     cases
 }
 
-fn bytes(ast: &Ast) -> Range<usize> {
+fn byte_range(ast: &Ast) -> Range<usize> {
     ast.span().start.offset..ast.span().end.offset
 }
 
@@ -87,9 +87,9 @@ mod tests {
 
     #[test]
     fn each_alternative_is_a_case() {
-        assert_eq!(cases(r"a \| b").unwrap(), [r"a \| b"]);
+        assert_eq!(pattern_alternatives(r"a \| b").unwrap(), [r"a \| b"]);
         assert_eq!(
-            cases("(a|b) in (c|d)?|e").unwrap(),
+            pattern_alternatives("(a|b) in (c|d)?|e").unwrap(),
             [
                 "(a) in (c|d)?",
                 "(b) in (c|d)?",
@@ -98,7 +98,7 @@ mod tests {
                 "e"
             ]
         );
-        assert!(cases("(a").is_err());
+        assert!(pattern_alternatives("(a").is_err());
     }
 
     #[test]

@@ -7,10 +7,10 @@ mod exclusions;
 mod packages;
 mod suite;
 
-use super::changes::{Bodies, Change};
+use super::changes::{Change, FunctionBodies};
 use super::workspace::root;
 use anyhow::{Context, ensure};
-use building::{build, selected};
+use building::{build, package_options};
 use katakv_model_process::terminal::note;
 use packages::Package;
 use serde::{Deserialize, Serialize};
@@ -19,19 +19,19 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
-use suite::{Reach, Suite};
+use suite::{Suite, TestSelection};
 
 /// Which tests look, and for how many seconds those of a package look for one mistake. Every mistake gets the likely tests before
 /// any gets all of them.
-const ROUNDS: [(Reach, u64); 4] = [
-    (Reach::Own, 1),
-    (Reach::Namesakes, 4),
-    (Reach::Namesakes, 40),
-    (Reach::All, u64::MAX),
+const ROUNDS: [(TestSelection, u64); 4] = [
+    (TestSelection::Own, 1),
+    (TestSelection::Namesakes, 4),
+    (TestSelection::Namesakes, 40),
+    (TestSelection::All, u64::MAX),
 ];
 
 /// A budget decides no more than this, and each further mistake would only lengthen the build.
-const MISTAKES_A_SECOND: usize = 2;
+const MISTAKES_PER_SECOND_MAX: usize = 2;
 
 /// A mistake as `cargo mutants --list --json` prints it.
 #[derive(Debug, Deserialize)]
@@ -64,7 +64,7 @@ struct Position {
 }
 
 impl Position {
-    fn byte(&self, source: &str) -> Option<usize> {
+    fn byte_offset(&self, source: &str) -> Option<usize> {
         let line = source.split_inclusive('\n').nth(self.line - 1)?;
         let start = line.as_ptr().addr() - source.as_ptr().addr();
         let mut columns = line.char_indices().map(|(byte, _)| byte).chain([line.len()]);
@@ -76,17 +76,17 @@ impl Mistake {
     fn change(&self, source: &str) -> Option<Change> {
         Some(Change {
             name: self.name.clone(),
-            place: self.span.start.byte(source)?..self.span.end.byte(source)?,
+            place: self.span.start.byte_offset(source)?..self.span.end.byte_offset(source)?,
             replace: self.replacement.clone(),
         })
     }
 
     /// Whether the function can have a second body: it is not constant, and its result has a type with a name.
-    fn can_be_inserted(&self, source: &str, bodies: &Bodies) -> bool {
+    fn can_be_inserted(&self, source: &str, bodies: &FunctionBodies) -> bool {
         let is_named = |function: &Function| !function.return_type.contains("impl ");
         let change = self.change(source);
         self.function.as_ref().is_some_and(is_named)
-            && change.is_some_and(|change| bodies.around(&change.place).is_some())
+            && change.is_some_and(|change| bodies.enclosing_body(&change.place).is_some())
     }
 }
 
@@ -121,7 +121,7 @@ pub fn run(
 ) -> anyhow::Result<Mutation> {
     let started = Instant::now();
     check_exclusions()?;
-    let mut mistakes = list(package, select)?;
+    let mut mistakes = list_mistakes(package, select)?;
     if mistakes.is_empty() {
         // Not every diff changes code that can have a mistake.
         let is_diff = select.iter().any(|option| option.starts_with("--in-diff"));
@@ -136,7 +136,7 @@ pub fn run(
     for Mistake { file, .. } in &mistakes {
         if !sources.contains_key(file) {
             let source = std::fs::read_to_string(root().join(file))?;
-            let bodies = Bodies::of(&source)?;
+            let bodies = FunctionBodies::of(&source)?;
             sources.insert(file.clone(), (source, bodies));
         }
     }
@@ -145,7 +145,7 @@ pub fn run(
         mistake.can_be_inserted(source, bodies)
     });
     let most = budget.map_or(usize::MAX, |budget| {
-        MISTAKES_A_SECOND.saturating_mul(budget.as_secs() as usize)
+        MISTAKES_PER_SECOND_MAX.saturating_mul(budget.as_secs() as usize)
     });
     let undecided = Vec::from_iter(
         thin_out(&mut mistakes, most)
@@ -161,7 +161,7 @@ pub fn run(
     };
     let deadline = budget.map(|budget| Instant::now() + budget);
     let mut suites = Vec::new();
-    for tester in packages::bottom_up(workspace.path())? {
+    for tester in packages::in_dependency_order(workspace.path())? {
         let own = programs.iter().filter(|program| program.folder == tester.folder);
         let own = Vec::from_iter(own.map(|program| program.path.clone()));
         if !own.is_empty() {
@@ -171,7 +171,7 @@ pub fn run(
     for (reach, seconds) in ROUNDS {
         // The nearer a test is to the code, the quicker it is. So each package gets only what those below it have missed.
         for (suite, tester) in &mut suites {
-            let noticed = look_for(
+            let noticed = noticed_mistakes(
                 &mistakes,
                 tester,
                 suite,
@@ -184,7 +184,9 @@ pub fn run(
         }
     }
     for mistake in mistakes {
-        let mut testers = suites.iter().filter(|(_, tester)| tester.has(&mistake.package));
+        let mut testers = suites
+            .iter()
+            .filter(|(_, tester)| tester.can_run_code_of(&mistake.package));
         match budget.is_none() || testers.all(|(suite, _)| suite.has_missed(&mistake.name)) {
             true => result.add(&mistake, false),
             false => result.undecided.push(mistake.name),
@@ -201,23 +203,23 @@ fn thin_out<T>(all: &mut Vec<T>, most: usize) -> Vec<T> {
 }
 
 /// The names of the `mistakes` that the tests of `tester` notice in one round.
-fn look_for(
+fn noticed_mistakes(
     mistakes: &[Mistake],
     tester: &Package,
     suite: &mut Suite,
-    reach: Reach,
+    reach: TestSelection,
     each: Duration,
 ) -> anyhow::Result<BTreeSet<String>> {
     let open = mistakes.iter().filter(|mistake| match reach {
-        Reach::Own => tester.name == mistake.package,
-        _ => tester.has(&mistake.package),
+        TestSelection::Own => tester.name == mistake.package,
+        _ => tester.can_run_code_of(&mistake.package),
     });
     let open = Vec::from_iter(open.map(|mistake| mistake.name.as_str()));
-    if open.is_empty() || suite.is_late() {
+    if open.is_empty() || suite.is_past_deadline() {
         return Ok(BTreeSet::new());
     }
     note(format_args!("{} looks for {} mistakes", tester.name, open.len()));
-    suite.widen(reach, &open)?;
+    suite.run_baseline_tests(reach, &open)?;
     let noticed = open
         .iter()
         .zip(suite.run_all(&open, each)?)
@@ -236,8 +238,8 @@ fn check_exclusions() -> anyhow::Result<()> {
     exclusions::check(&root(), &names)
 }
 
-fn list(package: Option<&str>, select: &[String]) -> anyhow::Result<Vec<Mistake>> {
-    let options = [vec!["--json"], selected(package)].concat();
+fn list_mistakes(package: Option<&str>, select: &[String]) -> anyhow::Result<Vec<Mistake>> {
+    let options = [vec!["--json"], package_options(package)].concat();
     match cargo_mutants(&options, select)?.trim() {
         // The selected lines have nothing to change.
         "" => Ok(Vec::new()),
@@ -274,7 +276,7 @@ impl Mutation {
     }
 
     /// Whether tests notice every mistake, and at least one was tried if there are any.
-    pub fn holds(&self) -> bool {
+    pub fn all_noticed(&self) -> bool {
         self.survivors.is_empty() && (self.not_tried + self.undecided.len() == 0 || !self.folders.is_empty())
     }
 
@@ -336,21 +338,21 @@ mod tests {
     #[test]
     fn it_does_not_hold_if_none_of_the_mistakes_can_be_tried() {
         let mut mutation = Mutation::default();
-        assert!(mutation.holds(), "the diff has none");
+        assert!(mutation.all_noticed(), "the diff has none");
         mutation.undecided.push("the time was up".to_owned());
-        assert!(!mutation.holds(), "{}", mutation.summary());
+        assert!(!mutation.all_noticed(), "{}", mutation.summary());
         (mutation.undecided, mutation.not_tried) = (Vec::new(), 3);
-        assert!(!mutation.holds(), "{}", mutation.summary());
+        assert!(!mutation.all_noticed(), "{}", mutation.summary());
         let (tried, noticed) = (1, 1);
         let score = Score { tried, noticed };
         mutation.folders.insert("src".to_owned(), score);
-        assert!(mutation.holds(), "{}", mutation.summary());
+        assert!(mutation.all_noticed(), "{}", mutation.summary());
     }
 
     #[test]
     fn a_position_counts_lines_and_characters() {
         let source = "fn f() {}\n// ä\nx = \"ö\" == y\n";
-        let byte = |line, column| Position { line, column }.byte(source);
+        let byte = |line, column| Position { line, column }.byte_offset(source);
         assert_eq!(byte(3, 9).map(|byte| &source[byte..]), Some("== y\n"));
         assert_eq!((byte(1, 1), byte(9, 1)), (Some(0), None));
     }

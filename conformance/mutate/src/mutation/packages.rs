@@ -15,7 +15,7 @@ pub struct Package {
 
 impl Package {
     /// Whether its tests can run code of `other`.
-    pub fn has(&self, other: &str) -> bool {
+    pub fn can_run_code_of(&self, other: &str) -> bool {
         self.below.contains(other)
     }
 }
@@ -39,7 +39,7 @@ struct Dependency {
 }
 
 /// The packages in `workspace`. Each comes after those that it imports.
-pub fn bottom_up(workspace: &Path) -> anyhow::Result<Vec<Package>> {
+pub fn in_dependency_order(workspace: &Path) -> anyhow::Result<Vec<Package>> {
     let mut cargo = Command::new("cargo");
     cargo.args(["metadata", "--no-deps", "--format-version=1"]);
     Ok(ordered(&serde_json::from_slice(
@@ -71,12 +71,12 @@ mod tests {
 
     #[test]
     fn a_package_has_what_it_imports_through_others_and_comes_after_it() {
-        let all = bottom_up(&crate::workspace::root()).unwrap();
+        let all = in_dependency_order(&crate::workspace::root()).unwrap();
         let place = |name: &str| all.iter().position(|package| package.name == name).unwrap();
         let [core, redis, program] = ["katakv-core", "katakv-redis", "katakv"].map(place);
         assert!(core < redis && redis < program);
-        assert!(all[program].has("katakv-redis") && all[redis].has("katakv-redis"));
-        assert!(!all[redis].has("katakv-node") && !all[core].has("katakv-redis"));
+        assert!(all[program].can_run_code_of("katakv-redis") && all[redis].can_run_code_of("katakv-redis"));
+        assert!(!all[redis].can_run_code_of("katakv-node") && !all[core].can_run_code_of("katakv-redis"));
         assert!(all[redis].folder.ends_with("impl/redis"));
     }
 }

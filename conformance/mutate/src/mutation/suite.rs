@@ -5,7 +5,7 @@
 //! Tests count as failed if they take three times as long as usual, plus ten seconds. Without a budget,
 //! `--seconds` may leave out a slow test, so a reported survivor may be false.
 
-use crate::changes::{ACTIVE, REACHED};
+use crate::changes::{ACTIVE_CHANGE_VAR, REACHED_FILE_VAR};
 use crate::run::passes;
 use anyhow::ensure;
 use katakv_model_process::terminal::{ParallelProgress, note};
@@ -56,7 +56,7 @@ struct Test {
 
 /// Which tests take part. Many more would spend the budget before the first mistake is tried.
 #[derive(Clone, Copy, PartialEq)]
-pub enum Reach {
+pub enum TestSelection {
     /// The unit tests of the mistake's own package.
     Own,
     /// Those whose program or module is named like a part of the mistake's path.
@@ -65,7 +65,7 @@ pub enum Reach {
 }
 
 /// The words of a name, in the singular.
-fn words(name: &str) -> BTreeSet<String> {
+fn singular_words(name: &str) -> BTreeSet<String> {
     let words = name.split(|character: char| !character.is_alphabetic());
     words
         .map(|word| word.trim_end_matches('s').to_lowercase())
@@ -78,20 +78,20 @@ impl Test {
     }
 
     /// `paths` has the words of the mistakes' files.
-    fn is_within(&self, reach: Reach, paths: &BTreeSet<String>) -> bool {
+    fn is_within(&self, reach: TestSelection, paths: &BTreeSet<String>) -> bool {
         let program = self.program.file_name().unwrap_or_default().to_string_lossy();
         // Cargo adds a hash, and names the unit tests after their crate.
         let program = program.split('-').next().unwrap_or_default();
         let is_unit = program.starts_with("katakv");
         let is_namesake = |name| {
-            words(name)
+            singular_words(name)
                 .iter()
                 .any(|word| !word.is_empty() && paths.contains(word))
         };
         match reach {
-            Reach::Own => is_unit,
-            Reach::Namesakes => is_namesake(self.module()) || !is_unit && is_namesake(program),
-            Reach::All => true,
+            TestSelection::Own => is_unit,
+            TestSelection::Namesakes => is_namesake(self.module()) || !is_unit && is_namesake(program),
+            TestSelection::All => true,
         }
     }
 
@@ -123,7 +123,7 @@ impl Suite {
             waiting.extend(names.chunks(group).map(|names| Test {
                 program: program.clone(),
                 names: names.to_vec(),
-                words: words(&names[0]),
+                words: singular_words(&names[0]),
                 ..Test::default()
             }));
         }
@@ -137,9 +137,9 @@ impl Suite {
 
     /// Runs more tests without a mistake. It leaves out those that fail by themselves: some read the source, and it is not as
     /// it should be.
-    pub fn widen(&mut self, reach: Reach, mistakes: &[&str]) -> anyhow::Result<()> {
+    pub fn run_baseline_tests(&mut self, reach: TestSelection, mistakes: &[&str]) -> anyhow::Result<()> {
         let files = mistakes.iter().filter_map(|mistake| mistake.split(':').next());
-        let paths = files.flat_map(words).collect();
+        let paths = files.flat_map(singular_words).collect();
         let new = Vec::from_iter(self.waiting.extract_if(.., |test| test.is_within(reach, &paths)));
         if new.is_empty() {
             return Ok(());
@@ -148,7 +148,7 @@ impl Suite {
         let results = side_by_side(&new, "tests", |_, test| {
             let (reached, began) = (tempfile::NamedTempFile::new()?, Instant::now());
             let mut command = self.command(&test.program, &test.names);
-            let passes = self.passes(command.env(REACHED, reached.path()), TEST_TIMEOUT)?;
+            let passes = self.passes(command.env(REACHED_FILE_VAR, reached.path()), TEST_TIMEOUT)?;
             Ok((passes, began.elapsed(), fs::read_to_string(&reached)?))
         })?;
         for (test, (passes, takes, reached)) in new.into_iter().zip(results) {
@@ -183,7 +183,7 @@ impl Suite {
 
     /// `None` if the time is up before that is known.
     fn passes(&self, command: &mut Command, timeout: Duration) -> anyhow::Result<Option<bool>> {
-        if self.is_late() {
+        if self.is_past_deadline() {
             return Ok(None);
         }
         let left = self
@@ -196,7 +196,7 @@ impl Suite {
             Path::new("/dev/null"),
             timeout.min(left),
         )?;
-        Ok((passes || !self.is_late()).then_some(passes))
+        Ok((passes || !self.is_past_deadline()).then_some(passes))
     }
 
     /// Whether every test that could notice `mistake` has passed with it.
@@ -207,7 +207,7 @@ impl Suite {
             && self.tests_for(mistake).iter().all(is_done)
     }
 
-    pub fn is_late(&self) -> bool {
+    pub fn is_past_deadline(&self) -> bool {
         self.deadline.is_some_and(|deadline| Instant::now() >= deadline)
     }
 
@@ -221,7 +221,7 @@ impl Suite {
     /// hardly does.
     fn tests_for(&self, mistake: &str) -> Vec<&Test> {
         let (file, _) = mistake.split_once(':').unwrap_or((mistake, ""));
-        let words = words(mistake);
+        let words = singular_words(mistake);
         let reaching = self.tests.iter().filter(|test| test.reaches.contains(mistake));
         let mut tests: Vec<(u128, &Test)> = reaching
             .map(|test| {
@@ -264,7 +264,7 @@ impl Suite {
         }
         for ((_, program), tests) in &batches {
             let mut command = self.command(program, tests.iter().flat_map(|test| &test.names));
-            command.env(ACTIVE, mistake);
+            command.env(ACTIVE_CHANGE_VAR, mistake);
             // Others run at the same time, and a mistake may make a test slow without letting it hang.
             let takes: Duration = tests.iter().map(|test| test.takes).sum();
             let timeout = takes * 3 + Duration::from_secs(10);
@@ -324,7 +324,8 @@ mod tests {
     fn suite(dir: &Path, scripts: &[(&str, &str)]) -> Suite {
         let test = |(name, script): &(&str, &str)| {
             let reach = format!(
-                "reach() {{ echo src/redis.rs:$1 >> ${{{REACHED}:-/dev/null}}; [ \"${ACTIVE}\" != src/redis.rs:1 ]; }}"
+                "reach() {{ echo src/redis.rs:$1 >> ${{{REACHED_FILE_VAR}:-/dev/null}}; \
+                 [ \"${ACTIVE_CHANGE_VAR}\" != src/redis.rs:1 ]; }}"
             );
             fs::write(dir.join(name), format!("{reach}\n{script}")).unwrap();
             let (program, names) = ("sh".into(), vec![name.to_string()]);
@@ -371,11 +372,11 @@ mod tests {
         ];
         let mut suite = suite(dir.path(), &scripts);
         for (reach, noticed, missed) in [
-            (Reach::Own, false, false),
-            (Reach::Namesakes, true, false),
-            (Reach::All, true, true),
+            (TestSelection::Own, false, false),
+            (TestSelection::Namesakes, true, false),
+            (TestSelection::All, true, true),
         ] {
-            suite.widen(reach, &MISTAKES).unwrap();
+            suite.run_baseline_tests(reach, &MISTAKES).unwrap();
             assert!(!suite.has_missed(MISTAKES[1]));
             assert_eq!(
                 suite.run_all(&MISTAKES, TEST_TIMEOUT).unwrap(),
@@ -392,7 +393,7 @@ mod tests {
     fn a_test_that_the_budget_ends_has_neither_noticed_nor_missed() {
         let dir = tempfile::tempdir().unwrap();
         let mut suite = suite(dir.path(), &[("slow", "reach 1 || sleep 9")]);
-        suite.widen(Reach::All, &MISTAKES).unwrap();
+        suite.run_baseline_tests(TestSelection::All, &MISTAKES).unwrap();
         suite.deadline = Some(Instant::now() + Duration::from_millis(50));
         assert_eq!(suite.run_all(&MISTAKES[..1], TEST_TIMEOUT).unwrap(), [false]);
         assert!(!suite.has_missed(MISTAKES[0]));
