@@ -50,7 +50,7 @@ pub fn files(
             continue;
         };
         let explained = Explainer::of(&trace)?.explain()?;
-        let about = about_mutant(mutant, &explained)?;
+        let about = counterexample_description(mutant, &explained)?;
         files.insert(of_mutant(mutant), explained.claimed.to_text(&about)?);
         if DRAWN.contains(&mutant.name) {
             files.insert(
@@ -132,7 +132,7 @@ fn has_trace(mutant: &Mutant) -> bool {
     !matches!(mutant.caught_by, CaughtBy::Witness(_))
 }
 
-fn about_mutant(mutant: &Mutant, explained: &Explained) -> Result<String, ReplayError> {
+fn counterexample_description(mutant: &Mutant, explained: &Explained) -> Result<String, ReplayError> {
     let trace = &explained.claimed.trace;
     let mut about = format!("What is wrong: {}.", mutant.description);
     about.extend(explained.failure().map(|failure| format!("\n{failure}")));

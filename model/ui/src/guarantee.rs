@@ -34,8 +34,8 @@ pub fn text(report: &GuaranteeReport<'_>) -> String {
         scopes.add_row(row!(
             it.scope.root_name(),
             grouped(it.unique - it.left),
-            result(it),
-            reached::start(&it.scope),
+            result_label(it),
+            reached::start_label(&it.scope),
             count(|it| it.leaders),
             count(|it| it.committed_writes),
             bounds(&it.scope, reached.filter(|_| it.exhausted))
@@ -55,13 +55,13 @@ pub fn text(report: &GuaranteeReport<'_>) -> String {
         claims.add_row(row!(
             "scenario",
             scenario.name,
-            format!("{} in {}", word(*occurrence), scenario.scope)
+            format!("{} in {}", occurrence_label(*occurrence), scenario.scope)
         ));
     }
     let paragraph = |text: &str| joined(text.lines().flat_map(|line| wrap(line, COLUMNS)), "\n") + "\n";
     let says = paragraph(&format!("{}: {}", report.guarantee.name, report.guarantee.says));
     let mut blocks = vec![says, scopes.to_string(), paragraph(LEGEND), claims.to_string()];
-    blocks.extend(advice(report));
+    blocks.extend(limit_advice(report));
     let position = if report.violated().is_some() {
         0
     } else {
@@ -72,7 +72,7 @@ pub fn text(report: &GuaranteeReport<'_>) -> String {
 }
 
 /// Says which limit has stopped the first scope that is too large, and what to do about it.
-fn advice(report: &GuaranteeReport<'_>) -> Option<String> {
+fn limit_advice(report: &GuaranteeReport<'_>) -> Option<String> {
     let is_stopped = |it: &&&ScopeReport| it.is_cut_off();
     let stopped = report
         .scopes
@@ -94,14 +94,14 @@ fn advice(report: &GuaranteeReport<'_>) -> Option<String> {
 /// The verdict on the guarantee, and where the protocol leaves the proof if it does.
 pub fn conclusion(report: &GuaranteeReport<'_>) -> String {
     let departure = report.departure().and_then(|(scope, _)| table::departure(scope));
-    joined(iter::once(own_verdict(report)).chain(departure), "\n")
+    joined(iter::once(verdict_sentence(report)).chain(departure), "\n")
 }
 
-fn own_verdict(report: &GuaranteeReport<'_>) -> String {
+fn verdict_sentence(report: &GuaranteeReport<'_>) -> String {
     let name = report.guarantee.name;
     match report.why_unmet() {
         Some((_, why)) if let Some(violated) = report.violated() => {
-            let length = violated.counterexample.as_ref().map(table::length);
+            let length = violated.counterexample.as_ref().map(table::path_length_text);
             let length = length.map(|it| format!("\nThe counterexample has {it}."));
             format!(
                 "The guarantee {name} is VIOLATED: {why}.{}",
@@ -136,7 +136,7 @@ fn has_not_begun(report: &ScopeReport) -> bool {
     report.verdict() == Verdict::NotExhausted && report.left == report.unique
 }
 
-fn result(report: &ScopeReport) -> &'static str {
+fn result_label(report: &ScopeReport) -> &'static str {
     match report.verdict() {
         Verdict::Holds => "exhausted",
         Verdict::NotExhausted => "stopped",
@@ -146,7 +146,7 @@ fn result(report: &ScopeReport) -> &'static str {
     }
 }
 
-fn word(occurrence: Occurrence) -> &'static str {
+fn occurrence_label(occurrence: Occurrence) -> &'static str {
     match occurrence {
         Occurrence::Occurs => "occurs",
         Occurrence::Missing => "missing",
@@ -224,10 +224,10 @@ pub fn json(report: &GuaranteeReport<'_>) -> Value {
         "name": report.guarantee.name,
         "verdict": verdict_text(report.verdict()),
         "text": conclusion(report),
-        "advice": advice(report),
+        "advice": limit_advice(report),
         "left_out": report.left_out(),
         "properties": Value::from_iter(report.properties.iter().map(|(name, it)| (*name, it.word()))),
-        "scenarios": Value::from_iter(report.scenarios.iter().map(|(it, found)| (it.name, word(*found)))),
+        "scenarios": Value::from_iter(report.scenarios.iter().map(|(it, found)| (it.name, occurrence_label(*found)))),
     })
 }
 

@@ -145,7 +145,7 @@ impl Futures {
             let Some(kind) = self.finding(&end).filter(|kind| !has_enough(*kind)) else {
                 continue;
             };
-            let shows = |commands: &[Command]| self.shows(kind, commands);
+            let shows = |commands: &[Command]| self.reproduces_finding(kind, commands);
             if shows(&commands) {
                 found.push((kind, walk::shrunk(commands, shows)));
             }
@@ -171,7 +171,7 @@ impl Futures {
 
     /// Whether `commands` lead to a finding of this `kind` that is the mutant's fault: under the correct
     /// protocol, the client gets other answers, and no harm.
-    fn shows(&self, kind: Finding, commands: &[Command]) -> bool {
+    fn reproduces_finding(&self, kind: Finding, commands: &[Command]) -> bool {
         let (wrong, _) = walk::end_of(&self.wrong, commands);
         if self.finding(&wrong) != Some(kind) {
             return false;

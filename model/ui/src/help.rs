@@ -8,7 +8,7 @@ const GUARANTEES: &str = "  \
   read-your-writes  A client reads its own write, or learns that it was lost.";
 
 /// Clap lists its own command `help` at position 999.
-const AFTER_HELP: usize = 1000;
+const ORDER_AFTER_HELP: usize = 1000;
 
 /// Makes the help of `program` begin with the guarantees, and list its commands in `groups`. Each group has a heading and
 /// the names of its commands. Commands without a group follow the last one. The commands for `contributors` end the list,
@@ -18,7 +18,7 @@ pub fn with_groups(program: Command, groups: &[(&str, &[&str])], contributors: &
     let program = program.mut_subcommands(|command| {
         let position_in = |names: &[&str]| names.iter().position(|name| *name == command.get_name());
         let position = match position_in(contributors) {
-            Some(position) => AFTER_HELP + position,
+            Some(position) => ORDER_AFTER_HELP + position,
             None => position_in(&names).unwrap_or(names.len()),
         };
         command.display_order(position)

@@ -48,7 +48,7 @@ pub fn check_by<R: Send>(
     for group in scopes.chunk_by(|one, next| is_small(one) && is_small(next)) {
         let first = reports.len();
         let mut done = BTreeMap::new();
-        side_by_side(&run, group, options, |place, update| match update {
+        search_in_parallel(&run, group, options, |place, update| match update {
             Update::Stage(stage) => {
                 on_stage(&group[place], &stage);
                 if first + place == reports.len() {
@@ -72,7 +72,7 @@ pub fn check_by<R: Send>(
 
 /// Searches `scopes` in parallel, and divides the threads among them. `on_update` also gets the index of the
 /// scope.
-fn side_by_side<R: Send>(
+fn search_in_parallel<R: Send>(
     run: &(impl Fn(Scope, SearchOptions, &mut (dyn FnMut(Stage) + Send)) -> R + Sync),
     scopes: &[Scope],
     options: SearchOptions,

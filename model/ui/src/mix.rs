@@ -47,11 +47,11 @@ pub fn text_with(mixed: &Mixed, paths: &[Path]) -> String {
              In {unrefined} of these scopes some step was not checked against the proof.\n"
         );
         let triples = mixed.missing_triples().into_iter();
-        text += &some(
+        text += &truncated_list(
             "Triples that no path had",
             triples.map(|triple| triple.names().join(" + ")),
         );
-        text += &some(
+        text += &truncated_list(
             "Witnesses that no walk showed",
             mixed.missing_witnesses().into_iter().map(String::from),
         );
@@ -65,7 +65,7 @@ pub fn text_with(mixed: &Mixed, paths: &[Path]) -> String {
     text
 }
 
-fn some(title: &str, names: impl ExactSizeIterator<Item = String>) -> String {
+fn truncated_list(title: &str, names: impl ExactSizeIterator<Item = String>) -> String {
     let count = names.len();
     let named: String = names.take(NAMED_MAX).map(|name| format!("  {name}\n")).collect();
     match count {

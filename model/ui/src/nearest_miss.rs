@@ -22,7 +22,7 @@ pub struct NearestMiss {
 }
 
 /// A path that has led to a witness, as the lines of a trace.
-struct Guide {
+struct WitnessPath {
     scope: String,
     steps: Vec<String>,
     /// The words that say where the path comes from.
@@ -36,26 +36,26 @@ pub fn of(reports: &[ScopeReport], mutant: Option<&str>) -> Option<NearestMiss> 
     let mut missing = exhausted.flat_map(|report| report.missing.iter().map(|name| (report.scope, name)));
     missing.find_map(|(scope, name)| {
         let witness = witnesses::all().find(|it| it.name == *name)?;
-        let follow = |guide: Guide| guide.follow(witness, mutant);
-        Guide::stored(witness).and_then(follow).or_else(|| match mutant {
-            Some(_) => follow(Guide::of_correct_rules(witness, scope)?),
-            None => follow(Guide {
+        let follow = |guide: WitnessPath| guide.follow(witness, mutant);
+        WitnessPath::stored(witness).and_then(follow).or_else(|| match mutant {
+            Some(_) => follow(WitnessPath::of_correct_rules(witness, scope)?),
+            None => follow(WitnessPath {
                 scope: scope.name.to_owned(),
                 about: "its stored path. That path still works in another scope, so this scope's bounds may be what ends it",
-                ..Guide::stored(witness)?
+                ..WitnessPath::stored(witness)?
             }),
         })
     })
 }
 
-impl Guide {
+impl WitnessPath {
     /// The golden trace of `witness`, in its own scope.
-    fn stored(witness: &Witness) -> Option<Guide> {
-        let stored = fs::read_to_string(trace_source::specs().join(golden::of_witness(witness))).ok()?;
+    fn stored(witness: &Witness) -> Option<WitnessPath> {
+        let stored = fs::read_to_string(trace_source::specs_dir().join(golden::of_witness(witness))).ok()?;
         let mut lines = stored.lines();
         let scope = lines.find_map(|line| line.strip_prefix("scope: "))?;
         let steps = lines.map(str::trim).filter(|line| !line.is_empty());
-        Some(Guide {
+        Some(WitnessPath {
             scope: scope.to_owned(),
             steps: steps.map(str::to_owned).collect(),
             about: "its stored path",
@@ -63,12 +63,12 @@ impl Guide {
     }
 
     /// The shortest path to `witness` in `scope`, under the correct rules.
-    fn of_correct_rules(witness: &Witness, scope: Scope) -> Option<Guide> {
+    fn of_correct_rules(witness: &Witness, scope: Scope) -> Option<WitnessPath> {
         let Answer::Found(steps) = find::witness(&Cluster::new(scope, &Correct), witness, |_| {}) else {
             return None;
         };
         let numbered = (1..).zip(steps).map(|(number, step)| format!("{number}. {step}"));
-        Some(Guide {
+        Some(WitnessPath {
             scope: scope.name.to_owned(),
             steps: numbered.collect(),
             about: "its path under the correct rules",
@@ -78,7 +78,7 @@ impl Guide {
     /// Follows the path for as long as its steps are possible. Returns `None` if it still leads to the
     /// witness.
     fn follow(self, witness: &Witness, mutant: Option<&str>) -> Option<NearestMiss> {
-        let Guide { scope, steps, about } = self;
+        let WitnessPath { scope, steps, about } = self;
         let rules = mutant.map(|name| format!("mutant: {name}\n")).unwrap_or_default();
         // The trace parser falls back on the rules of an earlier release, and names them as a mutant. Reject
         // such a trace.

@@ -5,7 +5,7 @@ use katakv_model_search::reached::{Budget, Reached};
 use serde_json::{Value, json};
 
 /// The first state of `scope`, in two words.
-pub(crate) fn start(scope: &Scope) -> &'static str {
+pub(crate) fn start_label(scope: &Scope) -> &'static str {
     match scope.start {
         Start::Fresh => "empty disks",
         _ if scope.stage.is_some() || scope.moved > 0 => "move begun",
@@ -18,7 +18,7 @@ pub fn line(reached: &Reached) -> String {
     let mut text = format!(
         "Reached in {} (start: {}): successive leaders {}, committed writes {}",
         reached.scope.name,
-        start(&reached.scope),
+        start_label(&reached.scope),
         reached.leaders,
         reached.committed_writes
     );

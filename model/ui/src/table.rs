@@ -10,7 +10,7 @@ use std::slice;
 use tabular::{Table, row};
 
 /// The note that says what a stopped depth-first search leaves unknown.
-const DEPTH_FIRST: &str = "Any number of states may lie behind the queue. This search is depth-first, so it \
+const DEPTH_FIRST_NOTE: &str = "Any number of states may lie behind the queue. This search is depth-first, so it \
     has completed no depth. `find` is breadth-first, and says which depth it has completed.";
 
 /// The titles of the columns of [`scope`].
@@ -47,7 +47,7 @@ pub fn scope_with_verdict(report: &ScopeReport, verdict: &str) -> String {
         grouped((report.unique as f64 / report.seconds.max(1e-6)) as usize),
         report.memory_mib.to_string(),
         format!("{:.0e}", report.collision_probability()),
-        recovers(report),
+        recovery_text(report),
         verdict.to_owned(),
     ])
 }
@@ -75,7 +75,7 @@ fn scope_line(
 /// Renders the text below the lines of the scopes: what the columns mean, and the verdict on each property
 /// over all scopes.
 pub fn scopes_summary(reports: &[ScopeReport]) -> String {
-    summary_with(reports, &properties_table(PropertyVerdict::all(reports)))
+    summary_with_properties(reports, &properties_table(PropertyVerdict::all(reports)))
 }
 
 /// Like [`scopes_summary`], but gives only the number of the properties that the search has not decided.
@@ -99,7 +99,7 @@ pub fn short_summary(reports: &[ScopeReport]) -> String {
         "{} properties {why}.\nWith --verbose, `katakv-model check` lists them.\n",
         open.len()
     );
-    summary_with(reports, &properties)
+    summary_with_properties(reports, &properties)
 }
 
 /// Where the protocol leaves the proof in this scope, if it does.
@@ -107,13 +107,13 @@ pub fn departure(report: &ScopeReport) -> Option<String> {
     let Departure { path, why } = report.departure.as_ref()?;
     Some(format!(
         "The protocol LEAVES THE PROOF after {} in {}: {why}.",
-        length(path),
+        path_length_text(path),
         report.scope.name
     ))
 }
 
 /// The length of `path` in words, such as `1 step` or `6 steps`.
-pub(crate) fn length(path: &Trace) -> String {
+pub(crate) fn path_length_text(path: &Trace) -> String {
     counted(path.steps.len(), "step")
 }
 
@@ -125,7 +125,7 @@ pub fn path_title(report: &ScopeReport) -> &'static str {
     }
 }
 
-fn summary_with(reports: &[ScopeReport], properties: &str) -> String {
+fn summary_with_properties(reports: &[ScopeReport], properties: &str) -> String {
     let exhausted = reports.iter().filter(|report| report.exhausted).count();
     let unique = grouped(reports.iter().map(|report| report.unique).sum());
     let edges = grouped(reports.iter().map(ScopeReport::refined_edges).sum());
@@ -141,7 +141,7 @@ fn summary_with(reports: &[ScopeReport], properties: &str) -> String {
     );
     for (report, departure) in reports.iter().filter_map(|it| Some((it, departure(it)?))) {
         let beyond = match &report.counterexample {
-            Some(path) => format!("A property is violated too, after {}.", length(path)),
+            Some(path) => format!("A property is violated too, after {}.", path_length_text(path)),
             None if report.exhausted => "No other property is violated in this scope.".to_owned(),
             None => "The search beyond that step has found no violation, but is not complete.".to_owned(),
         };
@@ -160,7 +160,7 @@ fn summary_with(reports: &[ScopeReport], properties: &str) -> String {
     let is_cut_off = |report: &&ScopeReport| report.is_cut_off() && report.walks.is_none();
     for report in reports.iter().filter(is_cut_off) {
         let advice = too_large(&report.scope, report.unique, report.seconds, report.memory_mib);
-        text += &format!("\n{advice}\n{DEPTH_FIRST}\n");
+        text += &format!("\n{advice}\n{DEPTH_FIRST_NOTE}\n");
     }
     text
 }
@@ -179,7 +179,7 @@ pub fn too_large(scope: &Scope, unique: usize, seconds: f64, memory_mib: u64) ->
 }
 
 /// Says how many timers the replicas need to recover from every state of the scope.
-fn recovers(report: &ScopeReport) -> String {
+fn recovery_text(report: &ScopeReport) -> String {
     match &report.recovery {
         None => "-".into(),
         Some(recovery) if recovery.stuck > 0 => format!("{} STUCK", grouped(recovery.stuck)),

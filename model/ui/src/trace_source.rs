@@ -51,7 +51,7 @@ pub fn find(name: &str, witness: Option<&str>, place: usize) -> Result<Trace, So
 /// Like [`find`], but also returns the claim that the trace is meant to show.
 pub fn with_claim(name: &str, witness: Option<&str>, place: usize) -> Result<Claimed, SourceError> {
     if let Some(mutant) = mutants::find(name) {
-        check_only(name, place)?;
+        check_single_trace(name, place)?;
         let trace = golden_counterexample(mutant).or_else(|| of_mutant(mutant));
         let why_not = || mutant_search::without_counterexample(mutant).map(|why| format!(". {why}"));
         let not_found = || SourceError::NotFound(format!("{name}{}", why_not().unwrap_or_default()));
@@ -59,14 +59,14 @@ pub fn with_claim(name: &str, witness: Option<&str>, place: usize) -> Result<Cla
     }
     match (scope(name)?, witness) {
         (Some(scope), Some(witness)) => {
-            check_only(name, place)?;
+            check_single_trace(name, place)?;
             Ok(Claimed::new(
-                of_witness(scope, witness)?,
+                witness_trace(scope, witness)?,
                 Question::Find(witness.to_owned()),
             ))
         }
         (Some(_), None) => Err(SourceError::NoWitness(name.to_owned())),
-        (None, _) => of_file(name, place),
+        (None, _) => read_trace_file(name, place),
     }
 }
 
@@ -86,7 +86,7 @@ pub fn golden_file(mutant: &Mutant) -> std::path::PathBuf {
 
 /// The folder `specs` of the sources. In WebAssembly the path is relative, because a published page must name
 /// no folder of its builder.
-pub(crate) fn specs() -> &'static Path {
+pub(crate) fn specs_dir() -> &'static Path {
     if cfg!(target_family = "wasm") {
         Path::new("specs")
     } else {
@@ -97,7 +97,7 @@ pub(crate) fn specs() -> &'static Path {
 /// Reads the mutant's golden counterexample, which saves a search. Returns `None` if the sources are no
 /// longer where this program was built, or if the trace is no longer a counterexample.
 pub fn golden_counterexample(mutant: &Mutant) -> Option<Trace> {
-    let trace = Trace::read(&specs().join(golden_file(mutant))).ok()?.pop()?;
+    let trace = Trace::read(&specs_dir().join(golden_file(mutant))).ok()?.pop()?;
     let is_its_own = trace.scope == mutant.scope && trace.mutant.as_deref() == Some(mutant.name);
     let violations = trace.violations(&trace.cluster().ok()?).ok()?;
     let fails_its_claim = || Some(Explainer::of(&trace).ok()?.explain().ok()?.failure().is_some());
@@ -105,7 +105,7 @@ pub fn golden_counterexample(mutant: &Mutant) -> Option<Trace> {
 }
 
 /// Fails unless `place` is 0, for a source that has only one trace.
-fn check_only(name: &str, place: usize) -> Result<(), SourceError> {
+fn check_single_trace(name: &str, place: usize) -> Result<(), SourceError> {
     match place {
         0 => Ok(()),
         _ => Err(SourceError::OnlyOne(name.to_owned())),
@@ -131,7 +131,7 @@ pub fn of_mutant(mutant: &'static Mutant) -> Option<Trace> {
     }
 }
 
-fn of_witness(scope: Scope, name: &str) -> Result<Trace, SourceError> {
+fn witness_trace(scope: Scope, name: &str) -> Result<Trace, SourceError> {
     let witness = witnesses::all().find(|witness| witness.name == name);
     let witness =
         witness.ok_or_else(|| SourceError::UnknownWitness(name.to_owned(), scope.shows.to_vec()))?;
@@ -142,7 +142,7 @@ fn of_witness(scope: Scope, name: &str) -> Result<Trace, SourceError> {
     Ok(Trace::new(scope.name, None, steps))
 }
 
-fn of_file(name: &str, place: usize) -> Result<Claimed, SourceError> {
+fn read_trace_file(name: &str, place: usize) -> Result<Claimed, SourceError> {
     let no_trace = |error: &dyn ToString| SourceError::NoTrace(name.to_owned(), error.to_string());
     let mut traces = Claimed::read(Path::new(name)).map_err(|error| match error {
         ReadError::Io(_, error) if error.kind() == io::ErrorKind::NotFound && !name.contains(['/', '.']) => {

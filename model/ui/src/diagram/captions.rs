@@ -9,7 +9,7 @@ use katakv_model_process::text::joined;
 
 /// The label of `sent`. If one of the `others` is a different message with the same label, returns all fields
 /// instead.
-pub(super) fn label_beside(sent: &SentMessage, others: &[&SentMessage]) -> String {
+pub(super) fn distinct_label(sent: &SentMessage, others: &[&SentMessage]) -> String {
     let is_confused = |it: &&SentMessage| it.messages != sent.messages && label(it) == label(sent);
     match others.iter().any(is_confused) {
         true => without_ids(&sent.content()),
@@ -18,7 +18,7 @@ pub(super) fn label_beside(sent: &SentMessage, others: &[&SentMessage]) -> Strin
 }
 
 /// Spells out each range of entries in `text`, such as `e1:2..=3`, and each end of an epoch, such as `e1..3`.
-pub(super) fn with_ranges(text: &str) -> String {
+pub(super) fn spell_out_ranges(text: &str) -> String {
     String::from_iter(text.split_inclusive([' ', '“', '”', ',']).map(|piece| {
         let Some((first, rest)) = piece.split_once("..=") else {
             return match piece.strip_prefix('e').and_then(|it| it.split_once("..")) {
@@ -35,11 +35,11 @@ pub(super) fn with_ranges(text: &str) -> String {
 }
 
 pub(super) fn label(sent: &SentMessage) -> String {
-    joined(sent.messages.iter().map(brief), " and ")
+    joined(sent.messages.iter().map(short_label), " and ")
 }
 
 /// A short label for `message`, without most of its fields.
-pub(super) fn brief(message: &Msg) -> String {
+pub(super) fn short_label(message: &Msg) -> String {
     match message {
         Msg::Peer(peer) => match peer {
             Message::Append { .. } => figure::label(message),
@@ -57,7 +57,7 @@ pub(super) fn brief(message: &Msg) -> String {
             RequestBody::Read { key, seen } if *seen != EntryId::ZERO => format!("get {key}, token {seen}"),
             body => body.to_string(),
         },
-        Msg::Reply(_, Reply::Lost(_)) => with_ranges(&message.to_string()),
+        Msg::Reply(_, Reply::Lost(_)) => spell_out_ranges(&message.to_string()),
         Msg::Reply(..) => {
             let text = message.to_string();
             String::from_iter(text.split(", durable on").next()).replace("written at", "acknowledged as")

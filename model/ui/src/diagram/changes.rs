@@ -1,6 +1,6 @@
 //! What a step changed at its replica, in the words of the protocol: appended, synced, committed, applied.
 
-use super::recorded::{RecordedStep, short};
+use super::recorded::{RecordedStep, truncated_text};
 use katakv_core::{Effect, Entry, Input, Log, MemLog, MemStore, Node, Role};
 use katakv_model_actors::cluster::step::Step;
 use katakv_model_actors::words::records::record_text;
@@ -42,7 +42,7 @@ impl Kind {
 }
 
 /// Ends a label that stops in the middle of a record. The details have the rest.
-pub(super) const GOES_ON: &str = " …";
+pub(super) const ELLIPSIS: &str = " …";
 
 const REFUSES: &str = "refuses";
 
@@ -60,7 +60,7 @@ impl Change {
             Kind::Synced => "synced: ",
             Kind::Lost => "lost: ",
         };
-        let label = self.label.strip_suffix(GOES_ON).unwrap_or(&self.label);
+        let label = self.label.strip_suffix(ELLIPSIS).unwrap_or(&self.label);
         format!("{verb}{label}{}", self.details)
     }
 }
@@ -77,23 +77,23 @@ impl Changes {
 }
 
 /// Everything that `step` changed. The client and the router are drawn by their messages alone.
-pub(super) fn of(step: &Step<'_>) -> Vec<Change> {
+pub(super) fn model_step_changes(step: &Step<'_>) -> Vec<Change> {
     let mut changes = Changes::default();
     if let Some((before, after)) = step.replica() {
-        faults(&mut changes, step.action, before, after);
-        memory(&mut changes, before.node(), after.node());
-        records(&mut changes, step, before, after);
+        add_fault_changes(&mut changes, step.action, before, after);
+        add_memory_changes(&mut changes, before.node(), after.node());
+        add_record_changes(&mut changes, step, before, after);
     }
     changes.0
 }
 
 /// The changes in a step of a real node. Such a step may have hundreds of entries, so only the first few are
 /// named.
-pub(super) fn of_recorded(step: &RecordedStep) -> Vec<Change> {
+pub(super) fn recorded_step_changes(step: &RecordedStep) -> Vec<Change> {
     const ENTRIES_MAX: usize = 4;
     let mut changes = Changes::default();
     match (&step.before, &step.input) {
-        (Some(before), Some(_)) => memory(&mut changes, before, &step.after),
+        (Some(before), Some(_)) => add_memory_changes(&mut changes, before, &step.after),
         _ => changes.add(
             Kind::Fault,
             "start",
@@ -118,17 +118,17 @@ pub(super) fn of_recorded(step: &RecordedStep) -> Vec<Change> {
     }
     for effect in &step.effects {
         if let Effect::Persist(record) = effect {
-            changes.add(Kind::Appended, short(&record_text(record)), "");
+            changes.add(Kind::Appended, truncated_text(&record_text(record)), "");
         }
     }
     for change in &mut changes.0 {
-        change.details = short(&change.details);
+        change.details = truncated_text(&change.details);
     }
     changes.0
 }
 
 /// Marks a step in which a mutant departs from the correct protocol, and which the violation needs.
-pub(super) fn mistake() -> Change {
+pub(super) fn mistake_marker() -> Change {
     Change {
         kind: Kind::Mistake,
         label: "the mistake".to_owned(),
@@ -136,7 +136,7 @@ pub(super) fn mistake() -> Change {
     }
 }
 
-fn faults(changes: &mut Changes, action: &Action, before: &Replica, after: &Replica) {
+fn add_fault_changes(changes: &mut Changes, action: &Action, before: &Replica, after: &Replica) {
     let mut fault = |label, details| changes.add(Kind::Fault, label, details);
     match action {
         Action::Crash { store, .. } => {
@@ -157,7 +157,7 @@ fn faults(changes: &mut Changes, action: &Action, before: &Replica, after: &Repl
     }
 }
 
-fn memory(changes: &mut Changes, old: &Node<MemLog, MemStore>, new: &Node<MemLog, MemStore>) {
+fn add_memory_changes(changes: &mut Changes, old: &Node<MemLog, MemStore>, new: &Node<MemLog, MemStore>) {
     if old.epoch() != new.epoch() {
         changes.add(Kind::Memory, format!("epoch {}", new.epoch().0), "");
     }
@@ -168,16 +168,16 @@ fn memory(changes: &mut Changes, old: &Node<MemLog, MemStore>, new: &Node<MemLog
     {
         changes.add(Kind::Memory, format!("vote {vote}"), "");
     }
-    if let Some(role) = new_role(old, new) {
+    if let Some(role) = describe_role_change(old, new) {
         changes.add(Kind::Role, role, "");
     }
     if new.serving() && !old.serving() {
         changes.add(Kind::Role, "serves", "");
     }
-    for Entry { id, payload } in missing(old.log(), new.log()) {
+    for Entry { id, payload } in missing_entries(old.log(), new.log()) {
         changes.add(Kind::Memory, format!("-{id}"), format!(" {payload}"));
     }
-    for Entry { id, payload } in missing(new.log(), old.log()) {
+    for Entry { id, payload } in missing_entries(new.log(), old.log()) {
         changes.add(Kind::Memory, format!("+{id}"), format!(" {payload}"));
     }
     let compacted = new.log().compacted();
@@ -198,7 +198,7 @@ fn memory(changes: &mut Changes, old: &Node<MemLog, MemStore>, new: &Node<MemLog
 }
 
 /// Describes the replica's role if that has changed, or if the replica follows a new leader.
-fn new_role(old: &Node<MemLog, MemStore>, new: &Node<MemLog, MemStore>) -> Option<String> {
+fn describe_role_change(old: &Node<MemLog, MemStore>, new: &Node<MemLog, MemStore>) -> Option<String> {
     let text = |node: &Node<MemLog, MemStore>| match node.role() {
         Role::Follower { leader: None } => "follower".into(),
         Role::Follower { leader: Some(leader) } => format!("follows {leader}"),
@@ -214,12 +214,12 @@ fn new_role(old: &Node<MemLog, MemStore>, new: &Node<MemLog, MemStore>) -> Optio
 }
 
 /// The entries of `log` that `other` does not have.
-fn missing<'a>(log: &'a MemLog, other: &'a MemLog) -> impl Iterator<Item = &'a Entry> {
+fn missing_entries<'a>(log: &'a MemLog, other: &'a MemLog) -> impl Iterator<Item = &'a Entry> {
     let entries = log.all().iter();
     entries.filter(|entry| other.epoch_at(entry.id.index) != Some(entry.id.epoch))
 }
 
-fn records(changes: &mut Changes, step: &Step<'_>, before: &Replica, after: &Replica) {
+fn add_record_changes(changes: &mut Changes, step: &Step<'_>, before: &Replica, after: &Replica) {
     let unsynced = before.disk().unsynced();
     let left = after.disk().unsynced();
     let synced = match step.action {

@@ -8,11 +8,11 @@ use crate::explain::CorrectFuture;
 use katakv_model_actors::words::records::without_ids;
 
 /// The description of a step, and then all that it changes and sends.
-fn phrases(run: &TraceSteps, number: usize) -> Vec<String> {
+fn step_phrases(run: &TraceSteps, number: usize) -> Vec<String> {
     let step = &run.steps[number];
     let changes = step.changes.iter().filter(|change| change.kind != Kind::Mistake);
     let sent = run.sent_messages.iter().filter(|sent| sent.sent == number);
-    let sent = sent.filter(|sent| sent.is_reply_at_once() || !sent.is_at_once());
+    let sent = sent.filter(|sent| sent.is_reply_at_once() || !sent.is_delivered_at_once());
     let mut phrases = vec![step.description.clone()];
     phrases.extend(changes.map(Change::text));
     // Each message stands alone, so that it is marked only if the other run does not send it.
@@ -22,7 +22,7 @@ fn phrases(run: &TraceSteps, number: usize) -> Vec<String> {
 }
 
 /// Describes each cell of the state table after a step.
-fn facts(run: &TraceSteps, number: usize) -> Vec<String> {
+fn state_phrases(run: &TraceSteps, number: usize) -> Vec<String> {
     let mut facts = Vec::new();
     for (name, cells) in run.rows.iter().zip(&run.steps[number].state_table.rows) {
         let cells = run.members.iter().zip(cells).filter(|(_, cell)| !cell.is_empty());
@@ -54,19 +54,19 @@ pub(crate) fn side_by_side(
     let mut first = None;
     for (number, counterpart) in [Ok(0..=0)].iter().chain(&future.counterparts).enumerate() {
         let is_mistaken = wrong.steps[number].has(Kind::Mistake);
-        let mut left = phrases(wrong, number);
+        let mut left = step_phrases(wrong, number);
         let mut syncs = String::new();
         let right = match counterpart {
             Err(why) => vec![why.clone()],
             Ok(numbers) => {
                 let same = *numbers.end();
-                syncs.extend((*numbers.start()..same).map(|sync| cell(&phrases(correct, sync), &[])));
-                let mut right = phrases(correct, same);
+                syncs.extend((*numbers.start()..same).map(|sync| cell(&step_phrases(correct, sync), &[])));
+                let mut right = step_phrases(correct, same);
                 // Some differences, such as what a restart forgets, appear in no change and no message. So
                 // compare the states.
                 if left == right && (first.is_none() || is_mistaken) {
-                    let has = facts(wrong, number);
-                    let should_have = facts(correct, same);
+                    let has = state_phrases(wrong, number);
+                    let should_have = state_phrases(correct, same);
                     left.extend(has.iter().filter(|it| !should_have.contains(it)).cloned());
                     right.extend(should_have.into_iter().filter(|it| !has.contains(it)));
                 }
@@ -85,7 +85,7 @@ pub(crate) fn side_by_side(
     }
     let paired = future.counterparts.iter().flatten().map(|it| *it.end()).max();
     for number in paired.unwrap_or_default() + 1..correct.steps.len() {
-        let further = phrases(correct, number);
+        let further = step_phrases(correct, number);
         rows += &format!("<tr><th></th><td></td><td>{}</td></tr>", cell(&further, &further));
     }
     (rows, first)

@@ -2,7 +2,7 @@
 
 use super::svg::{heads, picture, width};
 use super::text::escape;
-use super::trace_steps::{TakenBy, TraceSteps};
+use super::trace_steps::{StepSource, TraceSteps};
 use serde_json::json;
 
 /// Renders the page as one HTML file that loads nothing else.
@@ -21,7 +21,7 @@ pub fn page(trace_steps: &TraceSteps) -> String {
         })
     });
     // If a real node has done something wrong, open at the last step, which shows the error.
-    let opens_at_end = trace_steps.divergence.is_some() || trace_steps.taken_by == TakenBy::Opaque;
+    let opens_at_end = trace_steps.divergence.is_some() || trace_steps.taken_by == StepSource::Opaque;
     let data = json!({
         "opens_at_end": opens_at_end,
         "rows": trace_steps.rows,
@@ -31,8 +31,8 @@ pub fn page(trace_steps: &TraceSteps) -> String {
     // Nothing is escaped in a script element, and `</script>` would end it.
     let data = data.to_string().replace('<', "\\u003c");
     let (network, hides_clients) = match trace_steps.taken_by {
-        TakenBy::Proof => ("Facts that hold before the action", " hidden"),
-        TakenBy::Protocol | TakenBy::Opaque => ("Messages in flight", ""),
+        StepSource::Proof => ("Facts that hold before the action", " hidden"),
+        StepSource::Protocol | StepSource::Opaque => ("Messages in flight", ""),
     };
     format!(
         include_str!("page.html"),

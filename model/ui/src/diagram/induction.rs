@@ -1,7 +1,7 @@
 //! A counterexample of the proof, prepared for drawing like a trace: a row for each node's state, and one for the action.
 
 use super::changes::{Change, Kind};
-use super::trace_steps::{Annotations, BandRole, DrawnStep, TakenBy, TraceSteps};
+use super::trace_steps::{Annotations, BandRole, DrawnStep, StepSource, TraceSteps};
 use katakv_model_actors::MEMBERS;
 use katakv_model_actors::words::state_table::StateTable;
 use katakv_model_proof::Counterexample;
@@ -92,7 +92,7 @@ impl TraceSteps {
             sent_messages: Vec::new(),
             has_client: false,
             repeats_from: None,
-            taken_by: TakenBy::Proof,
+            taken_by: StepSource::Proof,
         }
     }
 }

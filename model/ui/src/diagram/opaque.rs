@@ -1,9 +1,9 @@
 //! Steps of a program of which only inputs and outputs are known, prepared for drawing like those of the
 //! model. All texts are the caller's.
 
-use super::changes::{Change, GOES_ON, Kind};
+use super::changes::{Change, ELLIPSIS, Kind};
 use super::sent_messages::SentMessage;
-use super::trace_steps::{Annotations, BandRole, DrawnStep, TakenBy, TraceSteps, sends};
+use super::trace_steps::{Annotations, BandRole, DrawnStep, StepSource, TraceSteps, describe_sent_messages};
 use katakv_core::NodeId;
 use katakv_model_actors::words::state_table::StateTable;
 use katakv_model_actors::world::nodes::NODES;
@@ -58,7 +58,7 @@ pub struct OpaqueStep {
 }
 
 /// The id of the lane of `replica`. Lanes use the model's node ids, in which 3 is the client.
-pub(super) fn lane_of(replica: NodeId) -> NodeId {
+pub(super) fn lane_id(replica: NodeId) -> NodeId {
     NODES[usize::from(replica.0)]
 }
 
@@ -70,10 +70,10 @@ pub fn of_opaque(title: &str, about: &str, rows: &[&'static str], opaque: &[&Opa
     let replicas = opaque.last().map_or(0, |step| step.leads.len());
     let padded = |row: &Vec<String>| [row.clone(), vec![String::new(); replicas - row.len()]].concat();
     let drawn = |(number, step): (usize, &&OpaqueStep)| DrawnStep {
-        node: step.node.map(lane_of),
+        node: step.node.map(lane_id),
         description: step.description.clone(),
-        sends: sends(
-            TakenBy::Opaque,
+        sends: describe_sent_messages(
+            StepSource::Opaque,
             sent_messages.iter().filter(|sent| sent.sent == number),
         ),
         changes: changes(opaque[number.saturating_sub(1)], step),
@@ -100,10 +100,10 @@ pub fn of_opaque(title: &str, about: &str, rows: &[&'static str], opaque: &[&Opa
         members: (0..).map(NodeId).take(replicas).collect(),
         rows: rows.into(),
         steps: opaque.iter().enumerate().map(drawn).collect(),
-        has_client: sent_messages.iter().any(SentMessage::is_clients),
+        has_client: sent_messages.iter().any(SentMessage::involves_client),
         sent_messages,
         repeats_from: None,
-        taken_by: TakenBy::Opaque,
+        taken_by: StepSource::Opaque,
     }
 }
 
@@ -161,7 +161,7 @@ fn changes(before: &OpaqueStep, step: &OpaqueStep) -> Vec<Change> {
     ] {
         for record in records {
             let (label, details) = record.split_at(label_length(record));
-            let end = if details.is_empty() { "" } else { GOES_ON };
+            let end = if details.is_empty() { "" } else { ELLIPSIS };
             changes.push(change(kind, &format!("{label}{end}"), details));
         }
     }

@@ -3,7 +3,7 @@
 use super::changes;
 use super::sent_messages::SentMessages;
 use super::text::shortened;
-use super::trace_steps::{Annotations, BandRole, DrawnStep, TakenBy, TraceSteps, sends};
+use super::trace_steps::{Annotations, BandRole, DrawnStep, StepSource, TraceSteps, describe_sent_messages};
 use katakv_core::{Effect, Input, NodeId, REPLICAS};
 use katakv_model_actors::words::records::record_text;
 use katakv_model_actors::words::state_table::{NODE_ROWS, StateTable};
@@ -56,13 +56,13 @@ impl RecordedStep {
             Some(Input::Resume) => format!("{node} applies entries again"),
             Some(Input::StepDown) => Action::StepDown { node }.to_string(),
         };
-        format!("{} ({})", short(&sentence), self.place)
+        format!("{} ({})", truncated_text(&sentence), self.place)
     }
 }
 
 /// An effect in words: `the message “Vote e1” to n2`.
 pub fn effect_text(effect: &Effect) -> String {
-    short(&match effect {
+    truncated_text(&match effect {
         Effect::Persist(record) => format!("the record “{}”", record_text(record)),
         Effect::Send { to, message } => format!("the message “{message}” to {to}"),
         Effect::Reply { request, reply } => format!("the answer “{reply}” to request {}", request.0),
@@ -70,7 +70,7 @@ pub fn effect_text(effect: &Effect) -> String {
     })
 }
 
-pub(super) fn short(text: &str) -> String {
+pub(super) fn truncated_text(text: &str) -> String {
     match text.char_indices().nth(LETTERS_MAX) {
         Some((end, _)) => format!("{}…", &text[..end]),
         None => text.to_owned(),
@@ -86,7 +86,7 @@ impl TraceSteps {
         recorded: &[RecordedStep],
         wrong: Option<String>,
     ) -> TraceSteps {
-        let mut messages = SentMessages::between(members);
+        let mut messages = SentMessages::for_members(members);
         // The initial state of each replica is the state before its first step.
         let mut nodes = Vec::from_iter(members.iter().map(|member| {
             let first = recorded.iter().find(|step| step.after.id() == *member);
@@ -111,18 +111,18 @@ impl TraceSteps {
                 continue;
             };
             nodes[usize::from(lane.0).min(REPLICAS)] = Some(&step.after);
-            messages.take_recorded(steps.len(), lane, step);
+            messages.add_recorded_step(steps.len(), lane, step);
             steps.push(DrawnStep {
                 node: Some(lane),
                 description: step.description(),
-                changes: changes::of_recorded(step),
+                changes: changes::recorded_step_changes(step),
                 ..drawn(&nodes)
             });
         }
         let sent_messages = messages.all;
         for (number, step) in steps.iter_mut().enumerate() {
-            step.sends = sends(
-                TakenBy::Protocol,
+            step.sends = describe_sent_messages(
+                StepSource::Protocol,
                 sent_messages.iter().filter(|sent| sent.sent == number),
             );
         }
@@ -136,10 +136,10 @@ impl TraceSteps {
                 .to_owned(),
             divergence: None,
             repeats_from: None,
-            taken_by: TakenBy::Protocol,
+            taken_by: StepSource::Protocol,
             members: members.into(),
             rows: NODE_ROWS.map(|(name, _)| name).into(),
-            has_client: sent_messages.iter().any(|sent| sent.is_clients()),
+            has_client: sent_messages.iter().any(|sent| sent.involves_client()),
             steps,
             sent_messages,
         }
@@ -157,7 +157,7 @@ impl TraceSteps {
                 .sent_messages
                 .iter()
                 .filter(|sent| (sent.sent, sent.to) == (number, CLIENT));
-            let replies = short(&joined(replies.map(|reply| reply.text()), "; "));
+            let replies = truncated_text(&joined(replies.map(|reply| reply.text()), "; "));
             for line in [&changes, &replies]
                 .into_iter()
                 .chain(&step.violations)

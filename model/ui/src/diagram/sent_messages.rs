@@ -1,7 +1,7 @@
 //! Tracks each message of a trace: the step that sent it, and the steps that delivered it.
 
-use super::opaque::{Caption, lane_of};
-use super::recorded::{RecordedStep, short};
+use super::opaque::{Caption, lane_id};
+use super::recorded::{RecordedStep, truncated_text};
 use katakv_core::{Effect, Input, Message, NodeId, RequestId};
 use katakv_model_actors::cluster::step::Step;
 use katakv_model_actors::words::records::node_name;
@@ -32,7 +32,7 @@ impl SentMessage {
     /// Creates an undelivered message of a program that does not use our protocol. An end that is `None`
     /// stands for the clients.
     pub(super) fn opaque(sent: usize, ends: [Option<NodeId>; 2], caption: &Caption) -> SentMessage {
-        let [from, to] = ends.map(|end| end.map_or(CLIENT, lane_of));
+        let [from, to] = ends.map(|end| end.map_or(CLIENT, lane_id));
         SentMessage {
             from,
             to,
@@ -47,13 +47,13 @@ impl SentMessage {
 
     /// Whether one step has both sent and delivered the message. That holds for the requests and replies of
     /// clients that are not actors.
-    pub(super) fn is_at_once(&self) -> bool {
+    pub(super) fn is_delivered_at_once(&self) -> bool {
         self.delivered.first() == Some(&self.sent)
     }
 
     /// Whether the message is a reply to a client that one step has both sent and delivered.
     pub(super) fn is_reply_at_once(&self) -> bool {
-        self.is_at_once() && self.to == CLIENT
+        self.is_delivered_at_once() && self.to == CLIENT
     }
 
     /// Whether the message is drawn beside the step that sent it, and not as an arrow between two steps.
@@ -66,7 +66,7 @@ impl SentMessage {
         let [from, to] = &self.names;
         let text = match &self.caption {
             Some(caption) => caption.text.clone(),
-            None => short(&joined(&self.messages, " and ")),
+            None => truncated_text(&joined(&self.messages, " and ")),
         };
         format!("{from} → {to}: {text}")
     }
@@ -85,7 +85,7 @@ impl SentMessage {
     }
 
     /// The label, followed by `fate` if no step delivers the message.
-    pub(super) fn label_with(&self, fate: &str) -> String {
+    pub(super) fn label_with_fate(&self, fate: &str) -> String {
         self.label() + if self.delivered.is_empty() { fate } else { "" }
     }
 
@@ -93,7 +93,7 @@ impl SentMessage {
     pub(super) fn label(&self) -> String {
         match &self.caption {
             Some(caption) => caption.label.clone(),
-            None => short(&joined(self.messages.iter().map(label), " and ")),
+            None => truncated_text(&joined(self.messages.iter().map(label), " and ")),
         }
     }
 
@@ -109,11 +109,11 @@ impl SentMessage {
         })
     }
 
-    pub(super) fn is_clients(&self) -> bool {
+    pub(super) fn involves_client(&self) -> bool {
         [self.from, self.to].contains(&CLIENT)
     }
 
-    fn is(&self, from: NodeId, to: NodeId, message: &Msg) -> bool {
+    fn is_same_message(&self, from: NodeId, to: NodeId, message: &Msg) -> bool {
         (self.from, self.to, &self.messages[..]) == (from, to, std::slice::from_ref(message))
     }
 }
@@ -123,15 +123,15 @@ pub(crate) fn delivery_text(action: &Action) -> Option<String> {
     let Action::Deliver { from, to, msg } = action else {
         return None;
     };
-    Some(between(*from, *to, msg))
+    Some(addressed_text(*from, *to, msg))
 }
 
 /// The text that [`delivery_text`] returns for the step that delivers `envelope`.
 pub(super) fn envelope_text(envelope: &Envelope) -> String {
-    between(envelope.from, envelope.to, &envelope.msg)
+    addressed_text(envelope.from, envelope.to, &envelope.msg)
 }
 
-fn between(from: NodeId, to: NodeId, message: &Msg) -> String {
+fn addressed_text(from: NodeId, to: NodeId, message: &Msg) -> String {
     format!("{} → {}: {message}", node_name(from), node_name(to))
 }
 
@@ -174,7 +174,7 @@ impl SentMessages {
     }
 
     /// Creates a collector for the messages between the real nodes `members`.
-    pub(super) fn between(members: &[NodeId]) -> SentMessages {
+    pub(super) fn for_members(members: &[NodeId]) -> SentMessages {
         SentMessages {
             lanes: NODES.into_iter().zip(members.iter().copied()).collect(),
             ..SentMessages::new(NetworkKind::Ordered)
@@ -186,7 +186,7 @@ impl SentMessages {
     }
 
     /// Records what step `number` of the real node in `lane` delivers and sends.
-    pub(super) fn take_recorded(&mut self, number: usize, lane: NodeId, step: &RecordedStep) {
+    pub(super) fn add_recorded_step(&mut self, number: usize, lane: NodeId, step: &RecordedStep) {
         match &step.input {
             Some(Input::Receive { from, message }) => {
                 if let Some(from) = self.lane(*from) {
@@ -221,7 +221,7 @@ impl SentMessages {
             .all
             .iter_mut()
             .filter(|sent| self.duplicates || sent.delivered.is_empty())
-            .filter(|sent| sent.is(from, to, message));
+            .filter(|sent| sent.is_same_message(from, to, message));
         let sent = if self.delivers_latest {
             open.next_back()
         } else {
@@ -233,7 +233,7 @@ impl SentMessages {
     }
 
     /// Records what step `number` of the model delivers and sends.
-    pub(super) fn take(&mut self, number: usize, cluster: &Cluster, step: &Step<'_>) {
+    pub(super) fn add_model_step(&mut self, number: usize, cluster: &Cluster, step: &Step<'_>) {
         let node = step.action.node();
         if let Action::Deliver { from, msg, .. } = step.action {
             match *from {
@@ -287,7 +287,11 @@ impl SentMessages {
         // All clients are in one lane.
         let [from, to] = [from, to].map(|end| if end == SECOND_CLIENT { CLIENT } else { end });
         // A network that duplicates keeps only one copy of equal messages.
-        let is_known = |other: &SentMessage| messages.iter().all(|message| other.is(from, to, message));
+        let is_known = |other: &SentMessage| {
+            messages
+                .iter()
+                .all(|message| other.is_same_message(from, to, message))
+        };
         if self.duplicates && !is_at_once && self.all.iter().any(is_known) {
             return;
         }

@@ -1,12 +1,12 @@
 //! A path, one step at a time: the picture of the cluster after a step, and a short line for each step in the timeline.
 
-use super::captions::{brief, label, label_beside, with_ranges};
+use super::captions::{distinct_label, label, short_label, spell_out_ranges};
 use super::changes::Kind;
 use super::figure::{self, Detail, Fault, Figure, Note};
 use super::sent_messages::{SentMessage, SentMessages, delivery_text, envelope_text};
 use super::text::escape;
 use super::trace_steps::TraceSteps;
-use crate::explain::{Explained, words_of};
+use crate::explain::{Explained, sentence_words};
 use katakv_core::{Correct, EntryId, Log, NodeId, Reply, RequestId};
 use katakv_model_actors::cluster::step::Step;
 use katakv_model_actors::words::records::without_ids;
@@ -43,13 +43,13 @@ impl<'a> Stage<'a> {
             steps: TraceSteps::drawn(cluster, path, false),
         };
         for number in 0..path.states.len() {
-            let correct = stage.correct(number).map(|(_, sent)| sent);
+            let correct = stage.correct_outcome(number).map(|(_, sent)| sent);
             for index in 0..stage.steps.sent_messages.len() {
                 let sent = &stage.steps.sent_messages[index];
                 let mark = match &correct {
                     _ if sent.sent != number => continue,
                     Some(correct) if !is_among(sent, correct) => "wrong",
-                    _ if stage.is_named(sent) => "named",
+                    _ if stage.is_named_in_violation(sent) => "named",
                     _ => "",
                 };
                 stage.steps.sent_messages[index].mark = mark;
@@ -77,7 +77,7 @@ impl<'a> Stage<'a> {
 
     /// The state that the correct protocol reaches in step `number`, and the messages that it sends. `None`
     /// if that step has no mistake.
-    fn correct(&self, number: usize) -> Option<(State, Vec<SentMessage>)> {
+    fn correct_outcome(&self, number: usize) -> Option<(State, Vec<SentMessage>)> {
         self.path
             .mistakes
             .iter()
@@ -93,7 +93,7 @@ impl<'a> Stage<'a> {
             action,
             transition: &transition,
         };
-        sent.take(number, &correct, &step);
+        sent.add_model_step(number, &correct, &step);
         Some((transition.state, sent.all))
     }
 
@@ -101,19 +101,19 @@ impl<'a> Stage<'a> {
     fn named_entries(&self) -> impl Iterator<Item = EntryId> {
         let sentences = self.violation.into_iter().flat_map(|(_, why)| why);
         sentences
-            .flat_map(|why| words_of(why))
+            .flat_map(|why| sentence_words(why))
             .filter_map(|word| word.parse().ok())
     }
 
     /// Whether the violation is about the ids of rebuilds, which are otherwise not shown.
-    fn is_about_ids(&self) -> bool {
+    fn is_about_rebuild_ids(&self) -> bool {
         self.violation
             .is_some_and(|(_, why)| why.concat().contains("under the same id"))
     }
 
     /// Whether the violation is about `sent`: the acknowledgement of an entry that it names, or the last value that
     /// arrives in its step.
-    fn is_named(&self, sent: &SentMessage) -> bool {
+    fn is_named_in_violation(&self, sent: &SentMessage) -> bool {
         let Some((step, [why])) = self.violation else {
             return false;
         };
@@ -131,12 +131,16 @@ impl<'a> Stage<'a> {
     fn lines(&self, number: usize) -> Vec<(&'static str, String)> {
         let drawn = &self.steps.steps[number];
         let sent = || self.steps.sent_messages.iter();
-        let arrived = sent().find(|it| it.delivered.contains(&number) && !it.is_at_once());
+        let arrived = sent().find(|it| it.delivered.contains(&number) && !it.is_delivered_at_once());
         let event = match self.step(number) {
             None => drawn.description.replace(" and serves", ""),
             Some((_, action @ Action::Deliver { msg, .. })) => {
                 let text = delivery_text(action).unwrap_or_default();
-                format!("{}: {}", String::from_iter(text.split(": ").next()), brief(msg))
+                format!(
+                    "{}: {}",
+                    String::from_iter(text.split(": ").next()),
+                    short_label(msg)
+                )
             }
             Some((_, Action::Sync { node })) => format!("{node} syncs to disk"),
             Some((_, Action::Crash { node, .. })) if !self.path.states[number].replica(*node).refused() => {
@@ -157,7 +161,7 @@ impl<'a> Stage<'a> {
         let mut lines = vec![(class, event)];
         let roles = drawn.changes.iter().filter(|it| it.label.starts_with("leads"));
         lines.extend(roles.map(|_| ("role", "becomes the leader".to_owned())));
-        if let Some((before, action)) = self.step(number).filter(|_| self.is_about_ids()) {
+        if let Some((before, action)) = self.step(number).filter(|_| self.is_about_rebuild_ids()) {
             let id_in = |state: &State| figure::rebuild_id(state.find(action.node())?.node());
             let is_last = self.violation.is_some_and(|(step, _)| step == number);
             let id =
@@ -168,16 +172,16 @@ impl<'a> Stage<'a> {
             let class = if reply.mark.is_empty() { "reply" } else { "named" };
             lines.push((class, format!("to client: {}", label(reply))));
         }
-        let correct = self.correct(number).map_or(Vec::new(), |(_, sent)| sent);
+        let correct = self.correct_outcome(number).map_or(Vec::new(), |(_, sent)| sent);
         let quoted = Vec::from_iter(sent().filter(|it| it.sent == number).chain(&correct));
         for (class, text) in &drawn.annotations.outputs {
             let plain = quoted.iter().fold(without_ids(text), |text, it| {
-                let [full, words] = [without_ids(&it.content()), label_beside(it, &quoted)];
+                let [full, words] = [without_ids(&it.content()), distinct_label(it, &quoted)];
                 text.replace(&format!("“{full}”"), &format!("“{words}”"))
             });
             lines.push((
                 *class,
-                figure::with_verbs(&with_ranges(&plain), &self.path.states),
+                figure::name_writes_by_operation(&spell_out_ranges(&plain), &self.path.states),
             ));
         }
         // If no mistake is known, point the reader to where each entry that the violation names first
@@ -211,7 +215,7 @@ impl<'a> Stage<'a> {
             (has_votes && may_say(&["vot"])).then_some(Detail::Vote),
             may_say(&["read", "store", "appl"]).then_some(Detail::Store),
             story.contains("quarantine").then_some(Detail::Quarantine),
-            self.is_about_ids().then_some(Detail::Rebuild),
+            self.is_about_rebuild_ids().then_some(Detail::Rebuild),
             is_crowded.then_some(Detail::Members),
             scope.ttl.map(|_| Detail::Clock),
         ];
@@ -237,11 +241,11 @@ impl<'a> Stage<'a> {
             && all().all(|it| !it.delivered.contains(&now) || it.is_reply_at_once())
         {
             let delivery = delivery_text(action).unwrap_or_default();
-            notes.push(note([*from, *to], "arrived", brief(msg), &delivery, false));
+            notes.push(note([*from, *to], "arrived", short_label(msg), &delivery, false));
         }
         for sent in all().filter(|it| it.sent == now || it.delivered.contains(&now)) {
             let (class, text) = match sent.mark {
-                "wrong" if sent.sent == now => ("wrong", label_beside(sent, &compared)),
+                "wrong" if sent.sent == now => ("wrong", distinct_label(sent, &compared)),
                 mark if sent.sent == now || mark == "named" => (mark, label(sent)),
                 _ => ("arrived", label(sent)),
             };
@@ -249,7 +253,7 @@ impl<'a> Stage<'a> {
             notes.push(note(sent.ends(), class, text, &sent.delivery(), is_open));
         }
         for sent in correct.iter().filter(|it| !is_among(it, own())) {
-            let text = label_beside(sent, &compared);
+            let text = distinct_label(sent, &compared);
             notes.push(note(sent.ends(), "right", text, &sent.delivery(), false));
         }
 
@@ -270,7 +274,7 @@ impl<'a> Stage<'a> {
             if just_sent.extract_if(.., |it| *it == delivery).next().is_some() || !waits {
                 continue;
             }
-            let mut waiting = note(ends, "waiting", brief(&envelope.msg), &delivery, true);
+            let mut waiting = note(ends, "waiting", short_label(&envelope.msg), &delivery, true);
             // A connection has room for one label. Further messages are counted.
             match notes
                 .iter_mut()
@@ -293,7 +297,7 @@ impl<'a> Stage<'a> {
 
     /// The client, the entry and the value of each write whose acknowledgement has arrived by step `now`. The client is
     /// `None` if the picture shows a session, and the write is not from that session.
-    fn acknowledged(&self, now: usize) -> Vec<(Option<NodeId>, EntryId, String)> {
+    fn acknowledged_writes(&self, now: usize) -> Vec<(Option<NodeId>, EntryId, String)> {
         let has_arrived = |ack: &&Ack| {
             let is_reply = |it: &&SentMessage| {
                 it.sent <= now
@@ -309,7 +313,7 @@ impl<'a> Stage<'a> {
         let acks = self.path.states[now].history.acks.iter().filter(has_arrived);
         Vec::from_iter(acks.map(|ack| {
             let client = self.cluster.scope.sender_of(RequestId(ack.write.into()));
-            let verb = figure::verb_of(ack, &self.path.states);
+            let verb = figure::operation_name(ack, &self.path.states);
             (
                 client.or(self.cluster.scope.client.is_none().then_some(CLIENT)),
                 ack.at,
@@ -322,7 +326,7 @@ impl<'a> Stage<'a> {
     pub(crate) fn markup(&self, now: usize, next: &[String], story: &str) -> String {
         let state = &self.path.states[now];
         let details = self.details(story);
-        let correct = self.correct(now);
+        let correct = self.correct_outcome(now);
         let mut figure = Figure::of(self.cluster, state);
         figure.details = &details;
         figure.entries_max = ENTRIES_MAX / state.all().count();
@@ -331,7 +335,7 @@ impl<'a> Stage<'a> {
         figure.notes = self.notes(now, correct.as_ref().map_or(&[], |(_, sent)| sent), next);
         figure.faults = Fault::on_path(self.path, now);
         figure.violations = self.violation.map_or(&[], |(_, why)| why);
-        let writes = self.acknowledged(now);
+        let writes = self.acknowledged_writes(now);
         let client = (self.steps.has_client || !writes.is_empty()).then(|| figure.clients(&writes));
 
         // A trace says “has to be rebuilt” of a replica that has lost data and is not rebuilt.
@@ -341,7 +345,10 @@ impl<'a> Stage<'a> {
             .step(now)
             .and_then(|(before, action)| Description::of(self.cluster, before, action).in_full());
         let (sentence, fields) = match outcome {
-            Some(outcome) => (figure::with_verbs(&outcome, &self.path.states), event),
+            Some(outcome) => (
+                figure::name_writes_by_operation(&outcome, &self.path.states),
+                event,
+            ),
             None => (event + ".", String::new()),
         };
         format!(
@@ -357,5 +364,5 @@ impl<'a> Stage<'a> {
 /// because it is the step's input under any protocol.
 fn is_among<'a>(sent: &SentMessage, others: impl IntoIterator<Item = &'a SentMessage>) -> bool {
     let is_same = |it: &SentMessage| (it.to, &it.messages) == (sent.to, &sent.messages);
-    sent.is_at_once() && !sent.is_reply_at_once() || others.into_iter().any(is_same)
+    sent.is_delivered_at_once() && !sent.is_reply_at_once() || others.into_iter().any(is_same)
 }

@@ -34,12 +34,12 @@ pub struct TraceSteps {
     pub(super) has_client: bool,
     /// The step to which the last one leads back, if the trace ends in a cycle.
     pub(super) repeats_from: Option<usize>,
-    pub(super) taken_by: TakenBy,
+    pub(super) taken_by: StepSource,
 }
 
 /// The source of a trace's steps.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum TakenBy {
+pub(super) enum StepSource {
     /// The model, or our own nodes.
     Protocol,
     /// The proof, which has facts in place of a network and clients.
@@ -48,13 +48,13 @@ pub(super) enum TakenBy {
     Opaque,
 }
 
-impl TakenBy {
+impl StepSource {
     /// The words for a message that no step delivers. The run of a foreign program is over. A path of the
     /// model, or a part of a recording, may go on and deliver the message.
-    pub(super) fn undelivered(self) -> &'static str {
+    pub(super) fn undelivered_label(self) -> &'static str {
         match self {
-            TakenBy::Opaque => "never delivered",
-            TakenBy::Protocol | TakenBy::Proof => "not delivered",
+            StepSource::Opaque => "never delivered",
+            StepSource::Protocol | StepSource::Proof => "not delivered",
         }
     }
 }
@@ -165,7 +165,7 @@ impl TraceSteps {
                     action,
                     transition: &transition,
                 };
-                sent_messages.take(number, cluster, &taken);
+                sent_messages.add_model_step(number, cluster, &taken);
                 step.node = Some(match action {
                     Action::ClientRequest { .. } => CLIENT,
                     _ => action.node(),
@@ -173,14 +173,14 @@ impl TraceSteps {
                 let description = Description::of(cluster, before, action);
                 step.annotations.values.splice(..0, description.decision());
                 step.description = description.event;
-                step.changes.extend(changes::of(&taken));
+                step.changes.extend(changes::model_step_changes(&taken));
             }
             step
         }));
         let sent_messages = sent_messages.all;
         for (number, step) in steps.iter_mut().enumerate() {
-            step.sends = sends(
-                TakenBy::Protocol,
+            step.sends = describe_sent_messages(
+                StepSource::Protocol,
                 sent_messages.iter().filter(|sent| sent.sent == number),
             );
         }
@@ -203,7 +203,7 @@ impl TraceSteps {
         );
         TraceSteps {
             repeats_from: claim.run.and_then(|run| run.cycle_from),
-            taken_by: TakenBy::Protocol,
+            taken_by: StepSource::Protocol,
             title,
             about,
             divergence: None,
@@ -212,7 +212,7 @@ impl TraceSteps {
                 .map(|replica| replica.node().id())
                 .collect(),
             rows: ROWS.map(|(name, _)| name).into(),
-            has_client: sent_messages.iter().any(SentMessage::is_clients)
+            has_client: sent_messages.iter().any(SentMessage::involves_client)
                 || steps.iter().any(|step| step.node == Some(CLIENT)),
             steps,
             sent_messages,
@@ -220,7 +220,7 @@ impl TraceSteps {
     }
 
     /// A title for the state after a step, and the tables before that step and after it.
-    pub(crate) fn around(&self, number: usize) -> (String, [&StateTable; 2]) {
+    pub(crate) fn title_and_tables(&self, number: usize) -> (String, [&StateTable; 2]) {
         let title = match number {
             0 => "The start".to_owned(),
             _ => format!("After step {number}: {}", self.steps[number].description),
@@ -242,7 +242,7 @@ fn state_after(cluster: &Cluster, explained: &Explained, number: usize, has_grid
     let violated_before = previous.map_or(0, |before| properties::violated(cluster, &states[before]));
     let mut violations = properties::reasons(cluster, state, violated & !violated_before);
     if !violations.is_empty() {
-        violations.extend(sessions(cluster, state, violated));
+        violations.extend(describe_session_reads(cluster, state, violated));
     }
     if previous.is_none_or(|before| failures[before].is_none()) {
         violations.extend(failures[number].clone());
@@ -273,7 +273,7 @@ fn state_after(cluster: &Cluster, explained: &Explained, number: usize, has_grid
         node: None,
         description: initial_text(state),
         sends: Vec::new(),
-        changes: Vec::from_iter(is_mistaken.then(changes::mistake)),
+        changes: Vec::from_iter(is_mistaken.then(changes::mistake_marker)),
         band_roles: state.all().map(|replica| BandRole::of(replica.node())).collect(),
         violations,
         annotations: Annotations {
@@ -306,7 +306,7 @@ fn mark_lost(lines: &mut [String], state: &State, end: &State, run: FairRun) {
 }
 
 /// Describes what each session would get from each replica, if a property of sessions is violated.
-fn sessions(cluster: &Cluster, state: &State, violated: u64) -> Vec<String> {
+fn describe_session_reads(cluster: &Cluster, state: &State, violated: u64) -> Vec<String> {
     let of_sessions = [
         "read your writes",
         "no silent loss",
@@ -358,14 +358,17 @@ fn initial_text(state: &State) -> String {
 }
 
 /// Describes the messages that a step sends, and says which of them the trace does not deliver.
-pub(super) fn sends<'a>(taken_by: TakenBy, sent: impl Iterator<Item = &'a SentMessage>) -> Vec<String> {
-    by_receivers(sent.filter(|sent| !sent.is_at_once()), |sent| {
-        sent.label_with(&format!(", {}", taken_by.undelivered()))
+pub(super) fn describe_sent_messages<'a>(
+    taken_by: StepSource,
+    sent: impl Iterator<Item = &'a SentMessage>,
+) -> Vec<String> {
+    describe_grouped_messages(sent.filter(|sent| !sent.is_delivered_at_once()), |sent| {
+        sent.label_with_fate(&format!(", {}", taken_by.undelivered_label()))
     })
 }
 
 /// Describes messages, with one line for all that have the same text: `to n1 and n2: Append e1:2`.
-pub(super) fn by_receivers<'a>(
+pub(super) fn describe_grouped_messages<'a>(
     sent: impl Iterator<Item = &'a SentMessage>,
     text_of: impl Fn(&SentMessage) -> String,
 ) -> Vec<String> {

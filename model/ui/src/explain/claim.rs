@@ -1,6 +1,6 @@
 //! Checks whether the claim of a trace is violated, and by which values.
 
-use super::{Explained, Explainer, Test};
+use super::{ClaimCheck, Explained, Explainer};
 use katakv_model_actors::{Action, State};
 use katakv_model_process::text::joined;
 use katakv_model_search::find::Goal;
@@ -19,12 +19,12 @@ impl Explainer {
         let end = explained.claimed.trace.steps.len();
         let is_whole = explained.claimed.trace.steps == self.claimed.trace.steps;
         match &self.test {
-            Test::Nothing => {}
-            Test::Always(property) => {
+            ClaimCheck::Nothing => {}
+            ClaimCheck::Always(property) => {
                 for steps in 0..=end {
                     let moment = self.moment(explained, steps);
                     if !property.is_true(&moment)? {
-                        let why = because(&**property, &moment);
+                        let why = reason_suffix(&**property, &moment);
                         explained.failures[steps] =
                             Some(format!("`{}` does not hold{why}.", property.text()));
                     }
@@ -35,15 +35,15 @@ impl Explainer {
                         .push(format!("`{}` holds here.", property.text()));
                 }
             }
-            Test::Find(wanted) => {
+            ClaimCheck::Find(wanted) => {
                 let moment = self.moment(explained, end);
                 let is_true = wanted.is_true(&moment)?;
-                let why = because(&**wanted, &moment);
+                let why = reason_suffix(&**wanted, &moment);
                 explained
                     .remarks
                     .push(format!("`{}` is {is_true} here{why}.", wanted.text()));
             }
-            Test::Violates(property) => {
+            ClaimCheck::Violates(property) => {
                 let name = property.name;
                 // Avoid reporting the violation twice. Callers already list the violated properties, except
                 // for the refinement check under a mutant.
@@ -54,14 +54,14 @@ impl Explainer {
                     Some(why) => explained.failures[end] = Some(format!("“{name}” is violated: {why}.")),
                 }
             }
-            Test::Scenario(scenario) => {
+            ClaimCheck::Scenario(scenario) => {
                 let missed = scenario.missed_by(self.cluster(), &explained.claimed.trace.steps);
                 let remark = |sentence| format!("The path has not passed this milestone: {sentence}.");
                 explained.remarks.extend(missed.map(remark));
             }
             // Check only the end of the whole trace. For any other state, only a search can tell whether the
             // replicas recover.
-            Test::Recovers if is_whole => {
+            ClaimCheck::Recovers if is_whole => {
                 let is_stuck =
                     recoverability::without_repair(self.cluster(), &explained.states[end]).is_some();
                 explained.failures[end] = is_stuck.then(|| {
@@ -75,12 +75,12 @@ impl Explainer {
                     explained.remarks.extend(attempt);
                 }
             }
-            Test::Recovers => {}
-            Test::Eventually(property) => {
+            ClaimCheck::Recovers => {}
+            ClaimCheck::Eventually(property) => {
                 if is_whole && explained.claimed.claim.run.is_none() {
-                    explained.claimed.claim.run = self.guess_run(property, explained)?;
+                    explained.claimed.claim.run = self.guess_fair_run(property, explained)?;
                 }
-                self.check_run(property, explained)?;
+                self.check_fair_run(property, explained)?;
             }
         }
         Ok(())
@@ -99,7 +99,7 @@ impl Explainer {
 
     /// Finds the earliest end of the faults that makes the trace a counterexample. A trace of an older
     /// release, or one without its claim, does not state that end.
-    fn guess_run(&self, property: &Liveness, explained: &Explained) -> Result<Option<FairRun>, Trouble> {
+    fn guess_fair_run(&self, property: &Liveness, explained: &Explained) -> Result<Option<FairRun>, Trouble> {
         let steps = explained.claimed.trace.steps.len();
         let nodes = explained.states[0].all().map(|replica| Some(replica.node().id()));
         for away in iter::once(None).chain(nodes.filter(|_| property.one_stays_away)) {
@@ -120,7 +120,7 @@ impl Explainer {
         Ok(None)
     }
 
-    fn check_run(&self, property: &Liveness, explained: &mut Explained) -> Result<(), Trouble> {
+    fn check_fair_run(&self, property: &Liveness, explained: &mut Explained) -> Result<(), Trouble> {
         let Some(mut run) = explained.claimed.claim.run else {
             explained
                 .remarks
@@ -143,8 +143,8 @@ impl Explainer {
         match run.cycle_from {
             Some(first) => {
                 let moment = followed.end().moment(self.cluster());
-                let why = because(&*property.eventually, &moment);
-                let cycle = cycle(first, &explained.states[first - 1..], &steps[first - 1..]);
+                let why = reason_suffix(&*property.eventually, &moment);
+                let cycle = describe_cycle(first, &explained.states[first - 1..], &steps[first - 1..]);
                 explained.failures[steps.len()] =
                     Some(format!("{cycle} So “{}” is violated{why}.", property.name));
             }
@@ -160,13 +160,13 @@ impl Explainer {
     }
 }
 
-fn because(condition: &dyn Condition, moment: &Moment<'_>) -> String {
+fn reason_suffix(condition: &dyn Condition, moment: &Moment<'_>) -> String {
     String::from_iter(condition.why(moment).map(|why| format!(": {why}")))
 }
 
 /// Describes the cycle `steps` in a sentence. Its first step has the number `first`, and `states` begin with
 /// the state before that step.
-fn cycle(first: usize, states: &[State], steps: &[Action]) -> String {
+fn describe_cycle(first: usize, states: &[State], steps: &[Action]) -> String {
     let numbers = match steps.len() {
         1 => format!("step {first}"),
         count => format!("steps {first} to {}", first + count - 1),

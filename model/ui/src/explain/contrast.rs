@@ -9,7 +9,7 @@ const TOPICS_MAX: usize = 2;
 
 /// These topics are a replica's own bookkeeping, or follow from others. They are mentioned only if nothing
 /// else differs.
-const MINOR: [&str; 9] = [
+const MINOR_TOPICS: [&str; 9] = [
     "leader",
     "durable",
     "applied",
@@ -23,7 +23,7 @@ const MINOR: [&str; 9] = [
 
 /// Returns a sentence on what `who` does, and one on what the correct protocol does. `None` if no phrase
 /// tells the sides apart.
-pub(super) fn sentences(who: &str, difference: &Difference) -> Option<[String; 2]> {
+pub(super) fn contrast_sentences(who: &str, difference: &Difference) -> Option<[String; 2]> {
     let topics = Some(relevant_topics(difference)).filter(|it| !it.is_empty())?;
     let who = match difference.topics() {
         [("router", _), ..] => "the router",
@@ -39,11 +39,11 @@ pub(super) fn sentences(who: &str, difference: &Difference) -> Option<[String; 2
         (true, _) => "does".to_owned(),
         _ => format!("instead {}", clauses(topics.iter().flat_map(|[_, right]| right))),
     };
-    Some(pair(who, &wrong, &right))
+    Some(sentence_pair(who, &wrong, &right))
 }
 
 /// Makes a sentence of each phrase. `who` is the subject of both.
-pub(super) fn pair(who: &str, wrong: &str, right: &str) -> [String; 2] {
+pub(super) fn sentence_pair(who: &str, wrong: &str, right: &str) -> [String; 2] {
     [
         without_ids(&format!("{who} {wrong}.")),
         format!("In the correct protocol, {who} {right}."),
@@ -82,9 +82,9 @@ fn relevant_topics(difference: &Difference) -> Vec<[Vec<String>; 2]> {
     let count = match &topics[..] {
         // What a replica has done before it failed does not count.
         [("refusal", _), ..] => 1,
-        _ if topics.iter().all(|(topic, _)| MINOR.contains(topic)) => 1,
+        _ if topics.iter().all(|(topic, _)| MINOR_TOPICS.contains(topic)) => 1,
         _ => {
-            topics.retain(|(topic, _)| !MINOR.contains(topic));
+            topics.retain(|(topic, _)| !MINOR_TOPICS.contains(topic));
             TOPICS_MAX
         }
     };

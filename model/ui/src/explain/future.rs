@@ -1,6 +1,8 @@
 //! Replays the steps of a mutant's counterexample under the correct rules.
 
-use super::mistakes::{FAIR_STEPS_MAX, Harm, Taken, Trial, WrongPlaces, attempt, enabled};
+use super::mistakes::{
+    FAIR_STEPS_MAX, Harm, MutantPositions, ReplayedStep, Trial, enabled_actions, step_if_enabled,
+};
 use super::{Explained, Explainer};
 use katakv_model_actors::{Action, State, scopes};
 use katakv_model_process::text::{clauses, listed};
@@ -23,12 +25,12 @@ pub struct CorrectFuture {
 }
 
 /// Explains why the correct protocol, after the steps `so_far`, has no step that corresponds to `taken`.
-fn why_not(trial: &Trial<'_>, taken: &Taken, so_far: &[Taken]) -> String {
+fn explain_missing_step(trial: &Trial<'_>, taken: &ReplayedStep, so_far: &[ReplayedStep]) -> String {
     let correct = &trial.correct.faulty;
     let first = correct.initial();
     let state = so_far.last().map_or(&first, |last| &last.transition.state);
     let is_ignored =
-        |it: &Action| outline(it) == outline(&taken.action) && attempt(correct, state, it).is_none();
+        |it: &Action| outline(it) == outline(&taken.action) && step_if_enabled(correct, state, it).is_none();
     let is_in_flight = |state: &State| {
         let mut envelopes = state.network().envelopes();
         envelopes.any(|it| {
@@ -45,7 +47,7 @@ fn why_not(trial: &Trial<'_>, taken: &Taken, so_far: &[Taken]) -> String {
     };
     match taken.action {
         Action::Sync { node } => format!("{node} has nothing to sync."),
-        Action::Deliver { .. } if enabled(correct, state).iter().any(is_ignored) => {
+        Action::Deliver { .. } if enabled_actions(correct, state).iter().any(is_ignored) => {
             "The message arrives, and changes nothing.".to_owned()
         }
         Action::Deliver { to, .. } if was_dropped() => {
@@ -56,7 +58,7 @@ fn why_not(trial: &Trial<'_>, taken: &Taken, so_far: &[Taken]) -> String {
 }
 
 /// Says how the steps that the correct protocol has `taken` differ from the mutant's `steps`.
-fn difference(steps: &[Action], taken: &[Taken]) -> Option<String> {
+fn describe_step_difference(steps: &[Action], taken: &[ReplayedStep]) -> Option<String> {
     let mut missing = Vec::new();
     let mut other_messages = Vec::new();
     let mut other_steps = Vec::new();
@@ -87,11 +89,11 @@ fn difference(steps: &[Action], taken: &[Taken]) -> Option<String> {
 
 /// Finds a fair run of the correct protocol that begins like `taken`. Returns how many of those steps it
 /// keeps, and its further steps up to the goal of `property`.
-fn to_the_goal(
+fn fair_run_to_goal(
     trial: &Trial<'_>,
     property: &Liveness,
     run: FairRun,
-    taken: &[Taken],
+    taken: &[ReplayedStep],
 ) -> Option<(usize, Vec<Action>)> {
     let runs = trial.correct;
     let (faulty, fair) = taken.split_at(run.faulty_steps);
@@ -101,7 +103,7 @@ fn to_the_goal(
     };
     let mut point = runs.end_faults(&end, run.away);
     let mut kept = faulty.len();
-    for Taken { action, .. } in fair {
+    for ReplayedStep { action, .. } in fair {
         let mut possible = runs.steps(&point).into_iter();
         let Some(next) = possible.find(|next| next.step() == Some(action)) else {
             break;
@@ -121,7 +123,7 @@ fn to_the_goal(
 
 /// Makes a trace of the `steps` of a fair run, on an unordered network if necessary. The end of the faults
 /// loses messages, which an ordered network would have to deliver first.
-fn possible(trial: &Trial<'_>, steps: Vec<Action>) -> Option<Trace> {
+fn replayable_trace(trial: &Trial<'_>, steps: Vec<Action>) -> Option<Trace> {
     let scope = trial.correct.faulty.scope;
     let scopes = [scope]
         .into_iter()
@@ -147,8 +149,8 @@ impl Explainer {
             states,
             harm: Harm::Stuck,
         };
-        let taken = trial.take_again(steps.len(), &WrongPlaces::new());
-        let difference = difference(steps, &taken);
+        let taken = trial.replay_prefix(steps.len(), &MutantPositions::new());
+        let difference = describe_step_difference(steps, &taken);
         (taken.into_iter().map(|taken| taken.action).collect(), difference)
     }
 
@@ -163,18 +165,19 @@ impl Explainer {
             states: &explained.states,
             harm: self.harm(explained)?,
         };
-        let nowhere = WrongPlaces::new();
-        let everywhere = WrongPlaces::from_iter(0..trial.afterwards());
-        let correct = trial.take_again(trace.steps.len(), &nowhere);
+        let nowhere = MutantPositions::new();
+        let everywhere = MutantPositions::from_iter(0..trial.end_position());
+        let correct = trial.replay_prefix(trace.steps.len(), &nowhere);
         let mut counterparts = Vec::new();
         // How many steps the correct protocol has taken after each step of the mutant.
         let mut counts = vec![0];
-        for taken in trial.take_again(trace.steps.len(), &everywhere) {
+        for taken in trial.replay_prefix(trace.steps.len(), &everywhere) {
             let before = counts[counterparts.len()];
             let same = correct.iter().position(|other| other.place == taken.place);
             counts.push(same.map_or(before, |index| index + 1));
             let numbers = same.map(|index| before + 1..=index + 1);
-            counterparts.push(numbers.ok_or_else(|| why_not(&trial, &taken, &correct[..before])));
+            counterparts
+                .push(numbers.ok_or_else(|| explain_missing_step(&trial, &taken, &correct[..before])));
         }
         let mut claim = claim.clone();
         if let Some(run) = &mut claim.run {
@@ -194,8 +197,8 @@ impl Explainer {
         // The steps of a cycle never deliver what only the correct protocol sends, so they end where it still
         // looks stuck. Continue the run up to its goal.
         if let (Harm::Misses(property, _), Some(run)) = (trial.harm, claim.run)
-            && let Some((kept, further)) = to_the_goal(&trial, property, run, &correct)
-            && let Some(whole) = possible(&trial, [&path.steps[..kept], &further].concat())
+            && let Some((kept, further)) = fair_run_to_goal(&trial, property, run, &correct)
+            && let Some(whole) = replayable_trace(&trial, [&path.steps[..kept], &further].concat())
         {
             // From here on the two runs have nothing in common, and each row has the next step of both.
             let parting = counterparts

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::sync::{LazyLock, OnceLock};
 
 /// The path to a witness that a mutant never reaches.
-pub(crate) struct Lacked {
+pub(crate) struct MissedWitnessPath {
     pub(crate) mutant: &'static Mutant,
     /// The correct protocol's shortest path to the witness.
     pub(crate) correct: Trace,
@@ -22,19 +22,19 @@ pub(crate) struct Lacked {
     pub(crate) mistake: Mistake,
 }
 
-impl Lacked {
+impl MissedWitnessPath {
     /// Finds the path that `mutant` lacks. Returns `None` if the mutant has a counterexample. The result is
     /// cached, because each page of the mutant needs it.
-    pub(crate) fn of(mutant: &'static Mutant) -> Option<&'static Lacked> {
-        static FOUND: LazyLock<BTreeMap<&str, OnceLock<Option<Lacked>>>> =
+    pub(crate) fn of(mutant: &'static Mutant) -> Option<&'static MissedWitnessPath> {
+        static FOUND: LazyLock<BTreeMap<&str, OnceLock<Option<MissedWitnessPath>>>> =
             LazyLock::new(|| mutants::ALL.iter().map(|it| (it.name, OnceLock::new())).collect());
         FOUND
             .get(mutant.name)?
-            .get_or_init(|| Lacked::search(mutant))
+            .get_or_init(|| MissedWitnessPath::search(mutant))
             .as_ref()
     }
 
-    fn search(mutant: &'static Mutant) -> Option<Lacked> {
+    fn search(mutant: &'static Mutant) -> Option<MissedWitnessPath> {
         let witness = witnesses::all().find(|witness| mutant.caught_by == CaughtBy::Witness(witness.name))?;
         let cluster = Cluster::new(scopes::find(mutant.scope)?, &Correct);
         let steps = shortest::paths_to_witnesses(&cluster, shortest::UNIQUE_MAX, &[witness]).pop()??;
@@ -59,7 +59,7 @@ impl Lacked {
         departure.replay(&trial.mutant.faulty).ok()?;
         let mut mistake = trial.describe_mistake(number, false);
         mistake.consequence = format!("With the mistake, “{}” never happens.", witness.name);
-        Some(Lacked {
+        Some(MissedWitnessPath {
             mutant,
             correct,
             departure,
@@ -70,7 +70,7 @@ impl Lacked {
 
 /// The correct protocol's shortest path to the witness of `mutant`, and where the mutant first leaves it.
 pub fn lacked_path(mutant: &Mutant) -> Option<String> {
-    let Lacked { correct, mistake, .. } = Lacked::of(mutants::find(mutant.name)?)?;
+    let MissedWitnessPath { correct, mistake, .. } = MissedWitnessPath::of(mutants::find(mutant.name)?)?;
     Some(format!(
         "The correct protocol gets there like this:\n{}{}",
         correct.with_violations().ok()?,

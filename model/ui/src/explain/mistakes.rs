@@ -8,7 +8,7 @@
 //! A *place* is 0 for the way to the scope's first state, the number of a step, or the next number for all that comes after the
 //! path: the answers that replicas would give in its last state, and their attempts to recover.
 
-use super::{Explained, Explainer, Test, words_of};
+use super::{ClaimCheck, Explained, Explainer, sentence_words};
 use katakv_core::EntryId;
 use katakv_model_actors::properties::{self, Property};
 use katakv_model_actors::{Action, Cluster, Envelope, State, Transition};
@@ -27,7 +27,7 @@ const STEPS_MAX: usize = 500;
 pub(super) const FAIR_STEPS_MAX: usize = 1_000;
 
 /// The places at which the mutant's rules apply. Elsewhere the correct ones do.
-pub(super) type WrongPlaces = BTreeSet<usize>;
+pub(super) type MutantPositions = BTreeSet<usize>;
 
 /// The failure that a replay has to reproduce.
 #[derive(Clone, Copy)]
@@ -40,7 +40,7 @@ pub(super) enum Harm<'a> {
 }
 
 /// A step of a replayed path.
-pub(super) struct Taken {
+pub(super) struct ReplayedStep {
     /// The number of the original step that this one replays. `None` for a sync that was added.
     pub(super) place: Option<usize>,
     pub(super) before: State,
@@ -77,15 +77,15 @@ impl Explainer {
             ));
             return;
         }
-        let mut needed = trial.needed();
+        let mut needed = trial.necessary_departures();
         // The correct protocol may also reach what the user asked for, so that no wrong decision is to blame.
         // If the path violates a built-in property as well, explain that violation instead.
         if needed.is_empty()
-            && let Some(property) = self.violated(explained)
+            && let Some(property) = self.violated_property(explained)
         {
             trial.harm = Harm::Violates(property);
             trial.end_at_violation();
-            needed = trial.needed();
+            needed = trial.necessary_departures();
             explained.remarks.extend((!needed.is_empty()).then(|| {
                 format!(
                     "What was asked for needs no mistake of the mutant, but the violation of “{}” does.",
@@ -113,23 +113,23 @@ impl Explainer {
         }
         let end = self.moment(explained, explained.claimed.trace.steps.len());
         match (&self.test, explained.failure()) {
-            (Test::Always(property), Some(_)) => return Some(Harm::Is(&**property, false)),
-            (Test::Recovers, Some(_)) => return Some(Harm::Stuck),
-            (Test::Eventually(property), Some(_)) => {
+            (ClaimCheck::Always(property), Some(_)) => return Some(Harm::Is(&**property, false)),
+            (ClaimCheck::Recovers, Some(_)) => return Some(Harm::Stuck),
+            (ClaimCheck::Eventually(property), Some(_)) => {
                 return Some(Harm::Misses(property, explained.claimed.claim.run?));
             }
-            (Test::Find(wanted), _) if wanted.is_true(&end).unwrap_or(false) => {
+            (ClaimCheck::Find(wanted), _) if wanted.is_true(&end).unwrap_or(false) => {
                 return Some(Harm::Is(&**wanted, true));
             }
             _ => {}
         }
-        self.violated(explained).map(Harm::Violates)
+        self.violated_property(explained).map(Harm::Violates)
     }
 
     /// A built-in property that the mutant violates at the end: the expected one, if there are several.
-    pub(crate) fn violated(&self, explained: &Explained) -> Option<&'static Property> {
+    pub(crate) fn violated_property(&self, explained: &Explained) -> Option<&'static Property> {
         let expected = match self.test {
-            Test::Violates(property) => Some(property.name),
+            ClaimCheck::Violates(property) => Some(property.name),
             _ => self.mutant.map(|it| it.caught_by.name()),
         };
         let end = explained.states.last().filter(|_| self.has_other_rules())?;
@@ -146,13 +146,13 @@ fn delivery(envelope: &Envelope) -> Action {
 }
 
 /// Performs `action`, if it is enabled in `state`.
-pub(super) fn attempt(cluster: &Cluster, state: &State, action: &Action) -> Option<Transition> {
-    enabled(cluster, state)
+pub(super) fn step_if_enabled(cluster: &Cluster, state: &State, action: &Action) -> Option<Transition> {
+    enabled_actions(cluster, state)
         .contains(action)
         .then(|| cluster.perform(state, action))?
 }
 
-pub(super) fn enabled(cluster: &Cluster, state: &State) -> Vec<Action> {
+pub(super) fn enabled_actions(cluster: &Cluster, state: &State) -> Vec<Action> {
     let mut actions = Vec::new();
     cluster.enabled(state, &mut actions);
     actions
@@ -164,9 +164,9 @@ fn are_alike(one: &State, other: &State) -> bool {
 }
 
 /// What the sentence of a violation is about: its first word, which is usually a replica or a write, and its first entry.
-fn subject_of(sentence: &str) -> (String, Option<EntryId>) {
-    let first = words_of(sentence).next().unwrap_or_default().to_owned();
-    (first, words_of(sentence).find_map(|word| word.parse().ok()))
+fn violation_subject(sentence: &str) -> (String, Option<EntryId>) {
+    let first = sentence_words(sentence).next().unwrap_or_default().to_owned();
+    (first, sentence_words(sentence).find_map(|word| word.parse().ok()))
 }
 
 impl Trial<'_> {
@@ -175,7 +175,8 @@ impl Trial<'_> {
     /// held in between.
     fn end_at_violation(&mut self) {
         if let Harm::Violates(property) = self.harm {
-            let violation = |state| (property.why)(&self.mutant.faulty, state).map(|why| subject_of(&why));
+            let violation =
+                |state| (property.why)(&self.mutant.faulty, state).map(|why| violation_subject(&why));
             let last = self.states.last().and_then(violation);
             let differs = |state| violation(state) != last;
             let end = self
@@ -188,14 +189,14 @@ impl Trial<'_> {
     }
 
     /// The place after the last step.
-    pub(super) fn afterwards(&self) -> usize {
+    pub(super) fn end_position(&self) -> usize {
         self.steps.len() + 1
     }
 
     /// Whether the two protocols take `action` differently, or only one of them does.
     pub(super) fn departs(&self, state: &State, action: &Action) -> bool {
         let [wrong, right] = [self.mutant, self.correct].map(|runs| runs.faulty.perform(state, action));
-        let is_allowed = |runs: &Runs| enabled(&runs.faulty, state).contains(action);
+        let is_allowed = |runs: &Runs| enabled_actions(&runs.faulty, state).contains(action);
         match (wrong, right) {
             _ if is_allowed(self.mutant) != is_allowed(self.correct) => true,
             (Some(wrong), Some(right)) => {
@@ -206,16 +207,16 @@ impl Trial<'_> {
         }
     }
 
-    fn departures(&self) -> WrongPlaces {
+    fn departures(&self) -> MutantPositions {
         let steps = (1..).zip(self.states.iter().zip(self.steps));
         let steps = steps.filter(|(_, (before, action))| self.departs(before, action));
-        let mut places = WrongPlaces::from_iter(steps.map(|(place, _)| place));
+        let mut places = MutantPositions::from_iter(steps.map(|(place, _)| place));
         places.extend((!are_alike(&self.states[0], &self.correct.faulty.initial())).then_some(0));
-        places.insert(self.afterwards());
+        places.insert(self.end_position());
         places
     }
 
-    fn needed(&self) -> WrongPlaces {
+    fn necessary_departures(&self) -> MutantPositions {
         let mut wrong = self.departures();
         loop {
             let count = wrong.len();
@@ -231,7 +232,7 @@ impl Trial<'_> {
         }
     }
 
-    fn cluster(&self, place: usize, wrong: &WrongPlaces) -> &Cluster {
+    fn cluster(&self, place: usize, wrong: &MutantPositions) -> &Cluster {
         let runs = if wrong.contains(&place) {
             self.mutant
         } else {
@@ -242,9 +243,9 @@ impl Trial<'_> {
 
     /// Replays the first `steps` of the path as closely as possible, with the mutant's rules at the places in
     /// `wrong`. Takes only steps that are enabled.
-    pub(super) fn take_again(&self, steps: usize, wrong: &WrongPlaces) -> Vec<Taken> {
+    pub(super) fn replay_prefix(&self, steps: usize, wrong: &MutantPositions) -> Vec<ReplayedStep> {
         let first = self.cluster(0, wrong).initial();
-        let mut path = Vec::<Taken>::new();
+        let mut path = Vec::<ReplayedStep>::new();
         for (place, wanted) in (1..).zip(&self.steps[..steps]) {
             let state = path.last().map_or(&first, |taken| &taken.transition.state);
             path.extend(self.replay_step(state, place, wanted, wrong).unwrap_or_default());
@@ -260,8 +261,8 @@ impl Trial<'_> {
         state: &State,
         place: usize,
         wanted: &Action,
-        wrong: &WrongPlaces,
-    ) -> Option<Vec<Taken>> {
+        wrong: &MutantPositions,
+    ) -> Option<Vec<ReplayedStep>> {
         let cluster = self.cluster(place, wrong);
         let (_, source, _) = outline(wanted);
         let is_like = |action: &Action| match (action, wanted) {
@@ -276,17 +277,17 @@ impl Trial<'_> {
             _ => outline(action) == outline(wanted),
         };
         let take = |cluster: &Cluster, place, before: &State, action: &Action| {
-            Some(Taken {
+            Some(ReplayedStep {
                 place,
-                transition: attempt(cluster, before, action)?,
+                transition: step_if_enabled(cluster, before, action)?,
                 before: before.clone(),
                 action: action.clone(),
             })
         };
-        let mut path = Vec::<Taken>::new();
+        let mut path = Vec::<ReplayedStep>::new();
         loop {
             let state = path.last().map_or(state, |taken| &taken.transition.state);
-            let like = enabled(cluster, state).into_iter().filter(is_like);
+            let like = enabled_actions(cluster, state).into_iter().filter(is_like);
             let mut like = like.filter(|it| !self.withholds(place, state, it));
             let step = take(cluster, Some(place), state, wanted);
             if let Some(step) = step.or_else(|| like.find_map(|it| take(cluster, Some(place), state, &it))) {
@@ -315,17 +316,17 @@ impl Trial<'_> {
         (1..=copies(&self.states[place - 1])).contains(&copies(state))
     }
 
-    pub(super) fn does_harm(&self, wrong: &WrongPlaces) -> bool {
+    pub(super) fn does_harm(&self, wrong: &MutantPositions) -> bool {
         let steps = match self.harm {
             Harm::Misses(_, run) => run.faulty_steps,
             _ => self.steps.len(),
         };
         let first = Point::faulty(self.cluster(0, wrong).initial(), None);
-        let path = self.take_again(steps, wrong).into_iter();
+        let path = self.replay_prefix(steps, wrong).into_iter();
         let path =
             path.map(|taken| Point::faulty(taken.transition.state, Some((&taken.before, &taken.action))));
         let points = Vec::from_iter([first].into_iter().chain(path));
-        let cluster = self.cluster(self.afterwards(), wrong);
+        let cluster = self.cluster(self.end_position(), wrong);
         match self.harm {
             Harm::Violates(property) => points.iter().any(|point| !property.holds(cluster, &point.state)),
             Harm::Is(condition, value) => points.iter().any(|point| {
@@ -334,26 +335,26 @@ impl Trial<'_> {
                     .is_ok_and(|is_true| is_true == value)
             }),
             Harm::Stuck => recoverability::without_repair(cluster, &points[points.len() - 1].state).is_some(),
-            Harm::Misses(property, run) => self.misses(property, run, points, wrong).unwrap_or(false),
+            Harm::Misses(property, run) => self.misses_goal(property, run, points, wrong).unwrap_or(false),
         }
     }
 
     /// Whether a fair run from the end of `faulty` closes a cycle without reaching its goal. The run takes
     /// the steps of the trace where it can. Those steps repeat, so a mistake in one of them is made in every
     /// step of its kind.
-    fn misses(
+    fn misses_goal(
         &self,
         property: &Liveness,
         run: FairRun,
         faulty: Vec<Point>,
-        wrong: &WrongPlaces,
+        wrong: &MutantPositions,
     ) -> Option<bool> {
-        let mut followed = Followed::new(property, self.cluster(self.afterwards(), wrong));
+        let mut followed = Followed::new(property, self.cluster(self.end_position(), wrong));
         faulty
             .into_iter()
             .try_for_each(|point| followed.push(point))
             .ok()?;
-        let places = wrong.range(run.faulty_steps + 1..self.afterwards());
+        let places = wrong.range(run.faulty_steps + 1..self.end_position());
         let kinds = Vec::from_iter(places.map(|place| outline(&self.steps[place - 1])));
         let cycle = &self.steps[run.cycle_from? - 1..];
         let mut wanted = self.steps[run.faulty_steps..]
@@ -380,7 +381,7 @@ impl Trial<'_> {
             };
             let is_wrong = |it: &Point| it.step().is_some_and(|step| kinds.contains(&outline(step)));
             // A mutant may also keep a timer from firing. That mistake is not in any step.
-            let timers = if wrong.contains(&self.afterwards()) {
+            let timers = if wrong.contains(&self.end_position()) {
                 self.mutant
             } else {
                 self.correct

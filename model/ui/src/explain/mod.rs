@@ -21,7 +21,7 @@ mod mistakes;
 mod telling;
 
 pub use future::CorrectFuture;
-pub(crate) use lacked::Lacked;
+pub(crate) use lacked::MissedWitnessPath;
 pub use lacked::lacked_path;
 
 use katakv_core::{Correct, NodeId};
@@ -39,7 +39,7 @@ use std::sync::Arc;
 /// Explains a trace, and other paths through its scope.
 pub struct Explainer {
     claimed: Claimed,
-    test: Test,
+    test: ClaimCheck,
     /// Whether the trace has no claim, and `test` is what should catch its mutant.
     is_guessed: bool,
     shown: Vec<Shown>,
@@ -51,7 +51,7 @@ pub struct Explainer {
 }
 
 /// How a claim is evaluated.
-enum Test {
+enum ClaimCheck {
     /// The built-in safety properties, as for every trace.
     Nothing,
     Always(Arc<dyn Condition>),
@@ -113,36 +113,36 @@ impl Explainer {
     pub fn new(claimed: Claimed, language: &dyn Language) -> Result<Explainer, String> {
         let mut cluster = claimed.trace.cluster().map_err(|error| error.to_string())?;
         let test = match &claimed.claim.question {
-            None => Test::Nothing,
-            Some(Question::Always(name)) if name == recoverability::NAME => Test::Recovers,
-            Some(Question::Always(text)) => Test::Always(language.condition(text, &[])?),
+            None => ClaimCheck::Nothing,
+            Some(Question::Always(name)) if name == recoverability::NAME => ClaimCheck::Recovers,
+            Some(Question::Always(text)) => ClaimCheck::Always(language.condition(text, &[])?),
             Some(Question::Find(text)) => match Goal::named(text) {
                 Some(goal @ Goal::ViolationOf(property)) => {
                     if goal.needs_refinement() {
                         cluster = cluster.with_refinement();
                     }
-                    Test::Violates(property)
+                    ClaimCheck::Violates(property)
                 }
-                Some(Goal::Scenario(scenario)) => Test::Scenario(scenario),
-                Some(_) => Test::Nothing,
-                None => Test::Find(language.condition(text, &[])?),
+                Some(Goal::Scenario(scenario)) => ClaimCheck::Scenario(scenario),
+                Some(_) => ClaimCheck::Nothing,
+                None => ClaimCheck::Find(language.condition(text, &[])?),
             },
             Some(Question::Eventually { whenever, goal }) => {
-                Test::Eventually(Liveness::new(whenever.as_deref(), goal, language)?)
+                ClaimCheck::Eventually(Liveness::new(whenever.as_deref(), goal, language)?)
             }
         };
         let shown = claimed.claim.shown.iter().map(|text| language.value(text));
         let shown = shown.collect::<Result<_, _>>()?;
-        Ok(Explainer::with(claimed, &cluster, test, shown))
+        Ok(Explainer::from_parts(claimed, &cluster, test, shown))
     }
 
     /// Creates an explainer for a trace without a claim.
     pub fn of(trace: &Trace) -> Result<Explainer, ReplayError> {
         let cluster = trace.cluster()?;
-        Ok(Explainer::with(
+        Ok(Explainer::from_parts(
             trace.clone().into(),
             &cluster,
-            Test::Nothing,
+            ClaimCheck::Nothing,
             Vec::new(),
         ))
     }
@@ -150,21 +150,31 @@ impl Explainer {
     /// Creates an explainer that checks `trace` against a user's `property`.
     pub fn against(trace: &Trace, property: &Arc<dyn Condition>) -> Result<Explainer, ReplayError> {
         let claimed = Claimed::new(trace.clone(), Question::Always(property.text().to_owned()));
-        let test = Test::Always(Arc::clone(property));
-        Ok(Explainer::with(claimed, &trace.cluster()?, test, Vec::new()))
+        let test = ClaimCheck::Always(Arc::clone(property));
+        Ok(Explainer::from_parts(
+            claimed,
+            &trace.cluster()?,
+            test,
+            Vec::new(),
+        ))
     }
 
-    fn with(mut claimed: Claimed, cluster: &Cluster, mut test: Test, shown: Vec<Shown>) -> Explainer {
+    fn from_parts(
+        mut claimed: Claimed,
+        cluster: &Cluster,
+        mut test: ClaimCheck,
+        shown: Vec<Shown>,
+    ) -> Explainer {
         let mutant = claimed.trace.mutant.as_deref().and_then(mutants::find);
         let guessed = mutant
             .filter(|_| claimed.claim.question.is_none())
-            .and_then(what_catches);
+            .and_then(catching_claim);
         let is_guessed = guessed.is_some();
         if let Some((question, catching)) = guessed {
             (claimed.claim.question, test) = (Some(question), catching);
         }
         let conditions = match &test {
-            Test::Eventually(property) => property.conditions(),
+            ClaimCheck::Eventually(property) => property.conditions(),
             _ => Vec::new(),
         };
         // Switch symmetry off, so that replicas keep their names whatever an expression says about them.
@@ -238,7 +248,7 @@ impl Explainer {
 
     fn values(&self, explained: &Explained) -> Vec<Vec<String>> {
         let mut values = vec![Vec::new(); explained.states.len()];
-        if let Test::Scenario(scenario) = self.test {
+        if let ClaimCheck::Scenario(scenario) = self.test {
             for (step, sentence) in scenario.passed_by(self.cluster(), &explained.claimed.trace.steps) {
                 values[step].push(format!("Milestone: {sentence}."));
             }
@@ -258,12 +268,15 @@ impl Explainer {
 }
 
 /// The claim of a mutant's counterexample, unless a safety property catches the mutant.
-fn what_catches(mutant: &Mutant) -> Option<(Question, Test)> {
+fn catching_claim(mutant: &Mutant) -> Option<(Question, ClaimCheck)> {
     if mutant.caught_by == CaughtBy::Stuck {
-        return Some((Question::Always(recoverability::NAME.to_owned()), Test::Recovers));
+        return Some((
+            Question::Always(recoverability::NAME.to_owned()),
+            ClaimCheck::Recovers,
+        ));
     }
     let property = BuiltIn::catching(mutant)?;
-    Some((property.question(), Test::Eventually(property.property())))
+    Some((property.question(), ClaimCheck::Eventually(property.property())))
 }
 
 impl Explained {
@@ -306,13 +319,13 @@ impl Explained {
 }
 
 /// The words of a property's sentence. An entry id such as `e1:2` is one word.
-pub(crate) fn words_of(sentence: &str) -> impl Iterator<Item = &str> {
+pub(crate) fn sentence_words(sentence: &str) -> impl Iterator<Item = &str> {
     let is_border = |letter: char| !letter.is_alphanumeric() && letter != ':';
     sentence.split(is_border).map(|word| word.trim_end_matches(':'))
 }
 
 /// The sentence of a correct decision, without the name of its `Rules` method.
-pub(crate) fn without_method(correct: &str) -> String {
+pub(crate) fn strip_method_name(correct: &str) -> String {
     correct
         .split_once(" (`")
         .map_or(correct.to_owned(), |(answer, _)| format!("{answer}."))

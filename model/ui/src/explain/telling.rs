@@ -3,9 +3,9 @@
 //! Both decisions are made in the same state. The consequence is taken from the mutant's own path. A later
 //! step is not a consequence if it has the same outcome under the correct rules.
 
-use super::contrast::{self, pair};
-use super::mistakes::{Harm, Trial, WrongPlaces, enabled};
-use super::{Mistake, answers, without_method};
+use super::contrast::{self, sentence_pair};
+use super::mistakes::{Harm, MutantPositions, Trial, enabled_actions};
+use super::{Mistake, answers, strip_method_name};
 use katakv_core::{Effect, Entry, EntryId, Input, Log};
 use katakv_model_actors::words::{records::without_ids, subject};
 use katakv_model_actors::{Action, Cluster, Envelope, Msg, State, Transition};
@@ -25,11 +25,11 @@ const IN_AN_ANSWER: &str = "is in an answer";
 type DecisionText = ([String; 2], Option<String>);
 
 /// A state after a step, and the effects of that step.
-type After<'a> = (&'a State, &'a [Effect]);
+type StepResult<'a> = (&'a State, &'a [Effect]);
 
 /// The state and the effects after a step. A delivery without effect has no transition, and leaves the state
 /// as it was.
-fn after<'a>(before: &'a State, transition: Option<&'a Transition>) -> After<'a> {
+fn step_result<'a>(before: &'a State, transition: Option<&'a Transition>) -> StepResult<'a> {
     transition.map_or((before, &[]), |it| (&it.state, &it.effects))
 }
 
@@ -38,29 +38,31 @@ impl Trial<'_> {
     /// earlier place.
     pub(super) fn describe_mistake(&self, place: usize, is_repeated: bool) -> Mistake {
         let found = match place {
-            0 => self.before_the_start(),
-            _ if place == self.afterwards() => self.in_an_answer().or_else(|| self.later(is_repeated)),
+            0 => self.departure_before_start(),
+            _ if place == self.end_position() => self
+                .departure_in_answer()
+                .or_else(|| self.departure_after_path(is_repeated)),
             _ => {
-                let told = self.in_step(&self.states[place - 1], &self.steps[place - 1]);
+                let told = self.describe_step_decision(&self.states[place - 1], &self.steps[place - 1]);
                 Some((format!("is in step {place}"), told))
             }
         };
         let (location, ([wrong, correct], effect)) = found.unwrap_or_else(|| {
-            let decisions = pair("the cluster", "fails in the state that they lead to", "does not");
+            let decisions = sentence_pair("the cluster", "fails in the state that they lead to", "does not");
             ("is in none of these steps".to_owned(), (decisions, None))
         });
         let consequence = match (effect, self.later_outcome(place)) {
             (Some(effect), Some(sequel)) => format!("{effect} Then, {sequel}"),
             (Some(effect), None) => effect,
             (None, Some(sequel)) => format!("With the mistake, {sequel}"),
-            (None, None) => self.ending(),
+            (None, None) => self.consequence_sentence(),
         };
         let is_in_step = (1..=self.steps.len()).contains(&place);
         let effects = is_in_step.then(|| {
             let before = &self.states[place - 1];
             let action = &self.steps[place - 1];
-            self.truncation(before, action)
-                .or_else(|| self.effect(before, action).1)
+            self.describe_truncation(before, action)
+                .or_else(|| self.compare_effects(before, action).1)
         });
         // A failed check is not an output, and the decision before it says more.
         let effects = effects
@@ -73,7 +75,7 @@ impl Trial<'_> {
             } else {
                 format!("The mistake {location}: ")
             };
-            [lead + &wrong, without_method(&correct)]
+            [lead + &wrong, strip_method_name(&correct)]
         });
         Mistake {
             step: place.min(self.steps.len()),
@@ -109,13 +111,13 @@ impl Trial<'_> {
     /// The outcome of the step at `place` if the whole path is taken under the correct rules.
     fn correct_outcome(&self, place: usize) -> Option<String> {
         let taken = self
-            .take_again(place, &WrongPlaces::new())
+            .replay_prefix(place, &MutantPositions::new())
             .pop()
             .filter(|it| it.place == Some(place))?;
         Description::of(&self.correct.faulty, &taken.before, &taken.action).outcome()
     }
 
-    fn ending(&self) -> String {
+    fn consequence_sentence(&self) -> String {
         match self.harm {
             Harm::Violates(property) => format!("The mistake leads to the violation of “{}”.", property.name),
             Harm::Misses(property, _) => {
@@ -128,26 +130,29 @@ impl Trial<'_> {
 
     /// Describes how the two protocols differ in a step. If no rule of the core decides the difference,
     /// compares their effects.
-    fn in_step(&self, before: &State, action: &Action) -> DecisionText {
+    fn describe_step_decision(&self, before: &State, action: &Action) -> DecisionText {
         let mutant = &self.mutant.faulty;
         let correct = &self.correct.faulty;
-        let is_allowed = |cluster: &Cluster| enabled(cluster, before).contains(action);
+        let is_allowed = |cluster: &Cluster| enabled_actions(cluster, before).contains(action);
         let (decision, (subject, effects)) = if is_allowed(mutant) && !is_allowed(correct) {
             let subject = subject(action);
             let accepts = match action {
                 Action::Timeout { .. } => "accepts this timeout",
                 _ => "accepts this request",
             };
-            let effects = pair(&subject, accepts, "does not");
+            let effects = sentence_pair(&subject, accepts, "does not");
             (decisions::decisive(mutant, is_allowed), (subject, Some(effects)))
         } else {
             let outcome =
                 |cluster: &Cluster| cluster.perform(before, action).map(|it| (it.state, it.effects));
-            (decisions::decisive(mutant, outcome), self.effect(before, action))
+            (
+                decisions::decisive(mutant, outcome),
+                self.compare_effects(before, action),
+            )
         };
         let cause = decision
             .map(|decision| decision.told(&subject))
-            .or_else(|| self.misread(before, action));
+            .or_else(|| self.describe_misread_message(before, action));
         match (cause, effects) {
             (Some(told), Some([effect, _])) => {
                 let quoted = told[0].split(['“', '”']).nth(1).unwrap_or_default();
@@ -156,14 +161,14 @@ impl Trial<'_> {
             }
             (Some(told), None) | (None, Some(told)) => (told, None),
             (None, None) => (
-                pair(&subject, "takes this step", "ends it in another state"),
+                sentence_pair(&subject, "takes this step", "ends it in another state"),
                 None,
             ),
         }
     }
 
     /// Describes how a mutant changes the message of a step before the replica handles it, if it does.
-    fn misread(&self, before: &State, action: &Action) -> Option<[String; 2]> {
+    fn describe_misread_message(&self, before: &State, action: &Action) -> Option<[String; 2]> {
         let Action::Deliver {
             from,
             to,
@@ -187,17 +192,17 @@ impl Trial<'_> {
             _ => return None,
         };
         let right = without_ids(&format!("takes it as it is: “{message}”"));
-        Some(pair(&to.to_string(), &wrong, &right))
+        Some(sentence_pair(&to.to_string(), &wrong, &right))
     }
 
     /// Describes the first entry that a message removes from a log, although the correct protocol keeps it.
     /// The step's record does not show this, because it names only the entries that stay.
-    fn truncation(&self, before: &State, action: &Action) -> Option<[String; 2]> {
+    fn describe_truncation(&self, before: &State, action: &Action) -> Option<[String; 2]> {
         let Action::Deliver { to, .. } = action else {
             return None;
         };
         let sides = [self.mutant, self.correct].map(|runs| runs.faulty.perform(before, action));
-        let [wrong, right] = sides.each_ref().map(|side| after(before, side.as_ref()).0);
+        let [wrong, right] = sides.each_ref().map(|side| step_result(before, side.as_ref()).0);
         let [had, has, keeps] =
             [before.find(*to)?, wrong.find(*to)?, right.find(*to)?].map(|it| it.node().log());
         let is_gone =
@@ -207,25 +212,30 @@ impl Trial<'_> {
             .iter()
             .find(is_gone)
             .filter(|_| has.last() != EntryId::ZERO)?;
-        Some(pair(&to.to_string(), &format!("truncates “{entry}”"), "keeps it"))
+        Some(sentence_pair(
+            &to.to_string(),
+            &format!("truncates “{entry}”"),
+            "keeps it",
+        ))
     }
 
     /// Compares the outcome of a step under both protocols. Returns who ends up differently, and a sentence
     /// on each side if the difference can be put into words.
-    fn effect(&self, before: &State, action: &Action) -> (String, Option<[String; 2]>) {
+    fn compare_effects(&self, before: &State, action: &Action) -> (String, Option<[String; 2]>) {
         let node = action.node();
         let subject = subject(action);
         let sides = [self.mutant, self.correct].map(|runs| runs.faulty.perform(before, action));
-        let [wrong, right] = sides.each_ref().map(|side| after(before, side.as_ref()));
-        let in_memory = |(state, effects): After<'_>| Phrases::default().effects(effects).state(state, node);
-        let on_disk = |(state, _): After<'_>| Phrases::default().disk(state, node);
+        let [wrong, right] = sides.each_ref().map(|side| step_result(before, side.as_ref()));
+        let in_memory =
+            |(state, effects): StepResult<'_>| Phrases::default().effects(effects).state(state, node);
+        let on_disk = |(state, _): StepResult<'_>| Phrases::default().disk(state, node);
         let differences = [
             in_memory(wrong).against(in_memory(right)),
             on_disk(wrong).against(on_disk(right)),
         ];
         let told = differences
             .iter()
-            .find_map(|difference| contrast::sentences(&subject, difference));
+            .find_map(|difference| contrast::contrast_sentences(&subject, difference));
         // A message that a replica refuses because of a restart is dropped at once.
         let is_refused = |late: &&Envelope| right.0.network().envelopes().all(|kept| kept != *late);
         match wrong.0.network().envelopes().find(is_refused) {
@@ -236,31 +246,31 @@ impl Trial<'_> {
                 let is_correct = |sent: &&Envelope| wrong.0.network().envelopes().all(|other| other != *sent);
                 let told = right.0.network().envelopes().find(is_correct).map(|correct| {
                     let right = format!("instead sends “{}”", correct.msg);
-                    pair("the client", &format!("sends “{request}”"), &right)
+                    sentence_pair("the client", &format!("sends “{request}”"), &right)
                 });
                 ("the client".to_owned(), told)
             }
             Some(late) if wrong.1 == right.1 && told.is_none() => {
                 let wrong = format!("stays open to the late message “{late}”");
-                let told = pair(&late.to.to_string(), &wrong, "refuses it from now on");
+                let told = sentence_pair(&late.to.to_string(), &wrong, "refuses it from now on");
                 (late.to.to_string(), Some(told))
             }
             _ => (subject, told),
         }
     }
 
-    fn before_the_start(&self) -> Option<(String, DecisionText)> {
+    fn departure_before_start(&self) -> Option<(String, DecisionText)> {
         // Try both preludes, because the mutant's own may end before the step that it gets wrong.
         let mut ways = [self.mutant, self.correct].into_iter();
-        ways.find_map(|runs| self.on_the_way(&runs.faulty))
+        ways.find_map(|runs| self.departure_in_prelude(&runs.faulty))
     }
 
     /// The first departure in the steps that lead `cluster` to its first state.
-    fn on_the_way(&self, cluster: &Cluster) -> Option<(String, DecisionText)> {
+    fn departure_in_prelude(&self, cluster: &Cluster) -> Option<(String, DecisionText)> {
         let mut state = cluster.empty();
         for action in cluster.prelude() {
             if self.departs(&state, &action) {
-                let told = self.in_step(&state, &action);
+                let told = self.describe_step_decision(&state, &action);
                 let action = short_text(cluster, &state, &action);
                 return Some((format!("comes before step 1, at “{action}”"), told));
             }
@@ -270,7 +280,7 @@ impl Trial<'_> {
     }
 
     /// The first departure in a fair run from the end of the path.
-    fn later(&self, is_repeated: bool) -> Option<(String, DecisionText)> {
+    fn departure_after_path(&self, is_repeated: bool) -> Option<(String, DecisionText)> {
         let end = Point::faulty(self.states[self.steps.len()].clone(), None);
         let away = match self.harm {
             Harm::Misses(_, run) => run.away,
@@ -281,7 +291,7 @@ impl Trial<'_> {
             let next = self.correct.steps(&point);
             let mut actions = next.iter().filter_map(Point::step);
             if let Some(action) = actions.find(|it| self.departs(&point.state, it)) {
-                let told = self.in_step(&point.state, action);
+                let told = self.describe_step_decision(&point.state, action);
                 let action = short_text(&self.mutant.faulty, &point.state, action);
                 let again = if is_repeated { " again" } else { "" };
                 return Some((
@@ -294,7 +304,7 @@ impl Trial<'_> {
         None
     }
 
-    fn in_an_answer(&self) -> Option<(String, DecisionText)> {
+    fn departure_in_answer(&self) -> Option<(String, DecisionText)> {
         let steps = self.steps.len();
         let mutant = &self.mutant.faulty;
         let state = &self.states[steps];

@@ -82,7 +82,7 @@ impl Setting {
     }
 
     /// The URL of a sandbox game that plays `commands` from the initial state.
-    pub(super) fn game(&self, commands: &str) -> String {
+    pub(super) fn game_url(&self, commands: &str) -> String {
         self.address(&[0]).replacen("steps", "play", 1) + "&do=" + commands
     }
 
@@ -106,7 +106,7 @@ impl Setting {
         address
     }
 
-    pub(super) fn address_of(&self, claimed: &Claimed, language: &dyn Language) -> Result<String, String> {
+    pub(super) fn trace_address(&self, claimed: &Claimed, language: &dyn Language) -> Result<String, String> {
         let (world, path) = self.open(claimed, language)?;
         Ok(world.setting.address(&path))
     }
@@ -130,7 +130,7 @@ impl Setting {
                 ..self.clone()
             };
             let mut world = World::new(setting, language)?;
-            if let Some(path) = path(&world.cluster(&world.own)?, &trace.steps) {
+            if let Some(path) = choice_indexes(&world.cluster(&world.own)?, &trace.steps) {
                 if let Some(divergence) = &mut world.setting.divergence
                     && divergence.path.is_empty()
                 {
@@ -227,7 +227,7 @@ impl World<'_> {
     }
 
     /// The text of each step of `path`.
-    pub(super) fn taken(&self, path: &[usize]) -> Result<Value, String> {
+    pub(super) fn step_texts(&self, path: &[usize]) -> Result<Value, String> {
         let walk = self.walk(path)?;
         let steps = walk.states.iter().zip(&walk.steps);
         Ok(steps
@@ -271,7 +271,7 @@ impl Walk {
     }
 }
 
-fn possible(cluster: &Cluster, state: &State) -> Vec<Action> {
+fn enabled_actions(cluster: &Cluster, state: &State) -> Vec<Action> {
     let mut actions = Vec::new();
     cluster.actions(state, &mut actions);
     actions
@@ -283,12 +283,15 @@ fn walk(cluster: &Cluster, choices: &[usize]) -> Result<Walk, usize> {
     let mut steps = Vec::new();
     let mut states = vec![state.clone()];
     for (number, choice) in (1_usize..).zip(choices) {
-        let action = possible(cluster, &state).into_iter().nth(*choice).ok_or(number)?;
+        let action = enabled_actions(cluster, &state)
+            .into_iter()
+            .nth(*choice)
+            .ok_or(number)?;
         state = cluster.next_state(&state, action.clone()).ok_or(number)?;
         steps.push(action);
         states.push(state.clone());
     }
-    let next = possible(cluster, &state).into_iter().map(|action| {
+    let next = enabled_actions(cluster, &state).into_iter().map(|action| {
         let after = cluster.next_state(&state, action.clone());
         (action, after.map(|after| format!("{after:#?}")))
     });
@@ -300,12 +303,12 @@ fn walk(cluster: &Cluster, choices: &[usize]) -> Result<Walk, usize> {
     })
 }
 
-fn path(cluster: &Cluster, steps: &[Action]) -> Option<Vec<usize>> {
+fn choice_indexes(cluster: &Cluster, steps: &[Action]) -> Option<Vec<usize>> {
     let mut state = cluster.outset();
     let mut path = vec![0];
     for step in steps {
         path.push(
-            possible(cluster, &state)
+            enabled_actions(cluster, &state)
                 .iter()
                 .position(|action| action == step)?,
         );

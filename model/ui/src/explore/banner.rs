@@ -11,7 +11,7 @@ use super::story::{self, Story};
 use super::view::{Parts, View, paragraphs};
 use crate::diagram::figure;
 use crate::diagram::{self, Stage, Viewport, escape};
-use crate::explain::{Explained, Explainer, Lacked, Mistake, without_method};
+use crate::explain::{Explained, Explainer, MissedWitnessPath, Mistake, strip_method_name};
 use katakv_model_actors::{Action, Cluster, properties};
 use katakv_model_mutants as mutants;
 use katakv_model_search::own::Own;
@@ -21,10 +21,10 @@ use katakv_model_trace::{Claimed, Question, short_text};
 const FUTURES_BUTTON: &str = "<button class=\"toggle-futures\">Take the correct rule</button>";
 const HARM_BUTTON: &str = "<button class=\"run-on\">Run on to the harm</button>";
 
-const MARKS: &str = " Red: what the broken promise is about.";
+const VIOLATION_LEGEND: &str = " Red: what the broken promise is about.";
 
 /// From this width on, the timeline stands beside the stage. `page.css` has the same figure.
-const SIDE_BY_SIDE_MIN: i32 = 880;
+const SIDE_BY_SIDE_WIDTH_MIN: i32 = 880;
 const TIMELINE_WIDTH: i32 = 390;
 
 /// The header of the Explorer's page for a path, with all that is needed to render each of its states.
@@ -41,7 +41,7 @@ pub(super) struct Banner {
     pub(super) opened: Explained,
     /// The path that the mutant lacks, and the address of the correct path. Set only if no property catches
     /// the mutant, and nothing else is asked.
-    lacked: Option<(&'static Lacked, String)>,
+    lacked: Option<(&'static MissedWitnessPath, String)>,
     own: Own,
     /// Whether real code has differed from the model on this path.
     diverges: bool,
@@ -50,7 +50,7 @@ pub(super) struct Banner {
 /// Renders each mistake as a paragraph with a line for each part, without the name of its `Rules` method.
 pub(super) fn mistakes_markup(mistakes: &[Mistake]) -> String {
     String::from_iter(mistakes.iter().map(|mistake| {
-        let correct = &without_method(&mistake.correct);
+        let correct = &strip_method_name(&mistake.correct);
         let lines = [&mistake.wrong, correct, &mistake.consequence].map(|part| escape(part));
         format!("<p class=\"mistake\">{}</p>", lines.join("<br>\n"))
     }))
@@ -115,13 +115,16 @@ impl Banner {
         let mutant = trace.mutant.as_deref().and_then(mutants::find);
         let lacked = mutant
             .filter(|it| is_unasked && it.scope == trace.scope)
-            .and_then(Lacked::of);
+            .and_then(MissedWitnessPath::of);
         let lacked = lacked.and_then(|it| {
             let correct = Claimed::new(
                 it.correct.clone(),
                 Question::Find(it.mutant.caught_by.name().to_owned()),
             );
-            Some((it, Setting::default().address_of(&correct, world.language).ok()?))
+            Some((
+                it,
+                Setting::default().trace_address(&correct, world.language).ok()?,
+            ))
         });
         Ok(Banner {
             lacked,
@@ -131,7 +134,11 @@ impl Banner {
             explainers,
             opened,
             own: world.own.clone(),
-            diverges: world.setting.divergence.as_ref().is_some_and(|it| it.is_on(path)),
+            diverges: world
+                .setting
+                .divergence
+                .as_ref()
+                .is_some_and(|it| it.is_on_path(path)),
         })
     }
 
@@ -170,7 +177,7 @@ impl Banner {
         Story::of(
             self.cluster(),
             path,
-            self.explainers[0].violated(path).or_else(any),
+            self.explainers[0].violated_property(path).or_else(any),
         )
     }
 
@@ -213,7 +220,7 @@ impl Banner {
         let lacked = self
             .lacked
             .as_ref()
-            .map(|(it, correct)| story::of_lacked(it, path, correct));
+            .map(|(it, correct)| story::missed_witness_story(it, path, correct));
         let told_story = story
             .as_ref()
             .map(|it| &*it.markup)
@@ -234,9 +241,9 @@ impl Banner {
         let cells = ["<b>+n", "<b>snap", "you promised", "keys due at"]
             .into_iter()
             .filter(|it| drawn.contains(it));
-        let terms =
-            story::terms(&String::from_iter(cells.chain([about, above, &outputs]))).unwrap_or_default();
-        let marks = story.as_ref().map_or("", |_| MARKS);
+        let terms = story::term_definitions(&String::from_iter(cells.chain([about, above, &outputs])))
+            .unwrap_or_default();
+        let marks = story.as_ref().map_or("", |_| VIOLATION_LEGEND);
         let mut parts = Parts {
             buttons: String::from_iter([
                 if violations.is_empty() && story.is_none() {
@@ -255,7 +262,7 @@ impl Banner {
             choices,
             below: format!(
                 "<p class=\"key\">{} A pale message is in flight. Click a message for its fields.{marks} {}</p>{below}",
-                figure::KEY,
+                figure::LEGEND,
                 escape(&terms)
             ),
             fair: shown
@@ -288,7 +295,7 @@ impl Banner {
         let viewport = Viewport {
             now,
             next: &next,
-            width: if width < SIDE_BY_SIDE_MIN {
+            width: if width < SIDE_BY_SIDE_WIDTH_MIN {
                 width
             } else {
                 TIMELINE_WIDTH
@@ -312,8 +319,7 @@ impl Banner {
                 .any(fails_own)
                 .then_some("your own properties"),
         );
-        let list =
-            serde_json::json!({"named": listed::properties_of(self.cluster(), opened), "violated": violated});
+        let list = serde_json::json!({"named": listed::properties_to_list(self.cluster(), opened), "violated": violated});
         format!(
             "<data class=\"properties\" value=\"{}\"></data>",
             escape(&list.to_string())
@@ -336,7 +342,7 @@ impl Banner {
         // A mistake is explained for only one property. The other violated properties go into a collapsed
         // section.
         let foremost = self.explainers[0]
-            .violated(explained)
+            .violated_property(explained)
             .filter(|_| !explained.mistakes.is_empty());
         let mut folded = Vec::new();
         for property in properties::ALL {

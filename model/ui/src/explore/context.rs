@@ -14,14 +14,14 @@ pub(super) fn markup(world: &World<'_>, path: &[usize]) -> String {
     // A link may name a test that this version no longer has.
     let test = setting.test.as_deref().and_then(|name| Test::named(name).ok());
     let text = match (mutant, test) {
-        (Some(mutant), _) => of_mutant(mutant),
-        (None, Some(test)) => of_test(test, world, path),
-        (None, None) => guarantees(|it| it.has(&world.plain.scope)),
+        (Some(mutant), _) => mutant_context(mutant),
+        (None, Some(test)) => test_context(test, world, path),
+        (None, None) => guarantee_links(|it| it.has(&world.plain.scope)),
     };
     format!("<p class=\"context\">{text}</p>")
 }
 
-fn guarantees(is_meant: impl Fn(&Guarantee) -> bool) -> String {
+fn guarantee_links(is_meant: impl Fn(&Guarantee) -> bool) -> String {
     match &Vec::from_iter(GUARANTEES.iter().filter(|it| is_meant(it)).map(guarantee::link))[..] {
         [] => String::new(),
         [one] => format!("Guarantee: {one}. "),
@@ -29,7 +29,7 @@ fn guarantees(is_meant: impl Fn(&Guarantee) -> bool) -> String {
     }
 }
 
-fn of_mutant(mutant: &Mutant) -> String {
+fn mutant_context(mutant: &Mutant) -> String {
     let guard = match GUARANTEES.iter().find_map(|it| Test::against(mutant.name, it)) {
         Some(test) => format!(
             "{}: <code>{}</code>",
@@ -41,10 +41,10 @@ fn of_mutant(mutant: &Mutant) -> String {
             mutant.name
         ),
     };
-    guarantees(|it| guarantee::catches(it, mutant)) + &guard
+    guarantee_links(|it| guarantee::catches(it, mutant)) + &guard
 }
 
-fn of_test(test: &Test, world: &World<'_>, path: &[usize]) -> String {
+fn test_context(test: &Test, world: &World<'_>, path: &[usize]) -> String {
     let is_followed = match (test.trace(world.language), world.walk(path)) {
         (Ok(tested), Ok(shown)) => tested.trace.steps.starts_with(&shown.steps),
         _ => false,
@@ -65,7 +65,7 @@ fn of_test(test: &Test, world: &World<'_>, path: &[usize]) -> String {
         test.name,
         escape(promise.unwrap_or_default()),
         escape(&test.purpose(bug)),
-        guarantees(|it| test.belongs_to(it)),
+        guarantee_links(|it| test.belongs_to(it)),
         String::from_iter(bug.map(|it| link_by_name(it.name, "See the bug's counterexample."))),
         test.command()
     )

@@ -5,7 +5,7 @@ use katakv_model_process::text_file;
 use serde::{Deserialize, Serialize};
 
 /// The prefix of the comment that describes the difference, in a trace that is saved as text.
-const COMMENT: &str = "# here they diverge: ";
+const COMMENT_PREFIX: &str = "# here they diverge: ";
 
 /// The difference becomes part of the address, so only its beginning is kept.
 const LINES_MAX: usize = 20;
@@ -32,7 +32,7 @@ impl Divergence {
             let mut traces = serde_json::Deserializer::from_str(text).into_iter::<SavedJson>();
             traces.nth(number)?.ok()?.failure?
         } else {
-            in_comment(text, number)?
+            difference_from_comment(text, number)?
         };
         let cut = |line: &str| match line.char_indices().nth(LINE_LETTERS_MAX) {
             Some((end, _)) => format!("{}…\n", &line[..end]),
@@ -45,14 +45,14 @@ impl Divergence {
     }
 
     /// Whether `path` takes the differing step.
-    pub(super) fn is_on(&self, path: &[usize]) -> bool {
+    pub(super) fn is_on_path(&self, path: &[usize]) -> bool {
         !self.path.is_empty() && path.starts_with(&self.path)
     }
 
     /// Renders the panel above step `now` of `path`. Returns `None` if the path does not take the differing
     /// step.
     pub(super) fn markup(&self, path: &[usize], now: usize) -> Option<String> {
-        let step = self.is_on(path).then(|| self.path.len() - 1)?;
+        let step = self.is_on_path(path).then(|| self.path.len() - 1)?;
         let mut lines = self.text.lines();
         let what = escape(lines.next()?);
         let rows = String::from_iter(lines.filter(|_| now == step).map(row));
@@ -81,11 +81,11 @@ impl Divergence {
     }
 }
 
-fn in_comment(text: &str, number: usize) -> Option<String> {
+fn difference_from_comment(text: &str, number: usize) -> Option<String> {
     let lines = Vec::from_iter(text.lines().map(str::trim));
     let mut traces = lines.split(|line| line.starts_with("scope:")).skip(1);
     let mut lines = traces.nth(number)?.iter();
-    let first = lines.find_map(|line| line.strip_prefix(COMMENT))?;
+    let first = lines.find_map(|line| line.strip_prefix(COMMENT_PREFIX))?;
     let rest = lines.map_while(|line| line.strip_prefix('#'));
     Some(Vec::from_iter([first].into_iter().chain(rest)).join("\n"))
 }

@@ -9,7 +9,7 @@ use crate::explain::{Explained, Explainer};
 use katakv_model_actors::{Action, Cluster};
 use katakv_model_search::own::Language;
 
-fn last_nodes(cluster: &Cluster, explained: &Explained, violations: &[String]) -> String {
+fn render_final_nodes(cluster: &Cluster, explained: &Explained, violations: &[String]) -> String {
     let end = explained.claimed.trace.steps.len();
     let mut figure = Figure::of(cluster, &explained.states[end]);
     figure.faults = Fault::on_path(explained, end);
@@ -61,11 +61,11 @@ impl Banner {
             title = escape(&self.title),
             difference = difference,
             mistakes = mistakes_markup(&wrong.mistakes),
-            address = escape(&Setting::default().address_of(&future.claimed, language)?),
+            address = escape(&Setting::default().trace_address(&future.claimed, language)?),
             wrong_ending = wrong_ending,
             correct_ending = paragraphs("holds", future.ending.as_deref()) + &correct_ending,
-            wrong_grid = last_nodes(self.cluster(), &wrong, &violations),
-            correct_grid = last_nodes(explainer.cluster(), &correct, &remaining),
+            wrong_grid = render_final_nodes(self.cluster(), &wrong, &violations),
+            correct_grid = render_final_nodes(explainer.cluster(), &correct, &remaining),
             rows = rows,
         ))
     }

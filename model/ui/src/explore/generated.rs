@@ -19,18 +19,18 @@ pub struct Test {
 }
 
 pub(super) static ALL: LazyLock<Vec<Test>> = LazyLock::new(|| {
-    let with_steps = lines().filter(|line| line.contains('\t'));
+    let with_steps = test_list_lines().filter(|line| line.contains('\t'));
     Option::from_iter(with_steps.map(Test::parse)).expect("generated.tsv is valid")
 });
 
-fn lines() -> impl Iterator<Item = &'static str> {
+fn test_list_lines() -> impl Iterator<Item = &'static str> {
     include_str!("generated.tsv").lines().skip(1)
 }
 
 /// The names of the guarantee's tests that replay no trace of the main model, so that the page cannot show their steps.
-pub(super) fn without_steps(guarantee: &Guarantee) -> Vec<&'static str> {
-    let prefix = identifier(guarantee.name) + "::";
-    Vec::from_iter(lines().filter(|line| !line.contains('\t') && line.starts_with(&prefix)))
+pub(super) fn tests_without_steps(guarantee: &Guarantee) -> Vec<&'static str> {
+    let prefix = test_name_form(guarantee.name) + "::";
+    Vec::from_iter(test_list_lines().filter(|line| !line.contains('\t') && line.starts_with(&prefix)))
 }
 
 /// What a test is generated from.
@@ -45,7 +45,7 @@ pub(super) enum Kind {
 
 impl Kind {
     /// A heading for the tests of this kind, and a sentence about any one of them.
-    pub(super) fn words(self) -> [&'static str; 2] {
+    pub(super) fn heading_and_sentence(self) -> [&'static str; 2] {
         match self {
             Kind::Witness => [
                 "Scenarios and witnesses",
@@ -72,7 +72,7 @@ impl Kind {
 }
 
 /// Converts `name` to the form that it has in the name of a test.
-fn identifier(name: &str) -> String {
+fn test_name_form(name: &str) -> String {
     name.trim().replace('-', "_")
 }
 
@@ -89,7 +89,7 @@ impl Test {
 
     /// Looks up a test. The error suggests a similar name.
     pub fn named(name: &str) -> Result<&'static Test, String> {
-        let name = identifier(name);
+        let name = test_name_form(name);
         ALL.iter().find(|test| test.name == name).ok_or_else(|| {
             let known = Vec::from_iter(ALL.iter().map(|test| test.name));
             suggest::unknown("test", &name, &known, "each guarantee's page in the Explorer")
@@ -113,20 +113,20 @@ impl Test {
         ALL.iter().filter(|test| test.belongs_to(guarantee))
     }
 
-    fn part(&self, index: usize) -> &str {
+    fn name_segment(&self, index: usize) -> &str {
         self.name.split("::").nth(index).unwrap_or_default()
     }
 
     pub(super) fn belongs_to(&self, guarantee: &Guarantee) -> bool {
-        self.part(0) == identifier(guarantee.name)
+        self.name_segment(0) == test_name_form(guarantee.name)
     }
 
     pub(super) fn is_against(&self, mutant: &str) -> bool {
-        self.kind() == Kind::Mutant && self.part(2) == identifier(mutant)
+        self.kind() == Kind::Mutant && self.name_segment(2) == test_name_form(mutant)
     }
 
     pub(super) fn kind(&self) -> Kind {
-        match self.part(1) {
+        match self.name_segment(1) {
             "mutant" => Kind::Mutant,
             "branch" => Kind::Branch,
             "outage" => Kind::Outage,
@@ -141,13 +141,13 @@ impl Test {
             name.to_lowercase()
                 .replace(|letter: char| !letter.is_alphanumeric(), "")
         };
-        witnesses::all().find(|it| letters(it.name) == letters(self.part(1)))
+        witnesses::all().find(|it| letters(it.name) == letters(self.name_segment(1)))
     }
 
     /// Describes what the test does, and when it fails. `bug` is the mutant that the test must catch.
     pub(super) fn purpose(&self, bug: Option<&Mutant>) -> String {
-        let words = |index| self.part(index).replace('_', " ");
-        let [_, about] = self.kind().words();
+        let words = |index| self.name_segment(index).replace('_', " ");
+        let [_, about] = self.kind().heading_and_sentence();
         match (self.kind(), bug) {
             (_, Some(bug)) => format!("{about} The test fails if {}.", bug.description),
             (Kind::Branch, _) => format!("The last step takes the branch “{}” of the protocol.", words(2)),

@@ -27,7 +27,7 @@ pub(super) fn catches(guarantee: &Guarantee, mutant: &Mutant) -> bool {
     assignments(mutant).any(|it| it.guarantee == guarantee.name)
 }
 
-fn bugs(guarantee: &Guarantee) -> impl Iterator<Item = &'static Mutant> {
+fn caught_mutants(guarantee: &Guarantee) -> impl Iterator<Item = &'static Mutant> {
     mutants::ALL.iter().filter(|mutant| catches(guarantee, mutant))
 }
 
@@ -39,7 +39,7 @@ pub(super) fn tile(guarantee: &Guarantee) -> String {
         href(guarantee),
         guarantee.name,
         escape(guarantee.says.split_inclusive('.').next().unwrap_or_default()),
-        bugs(guarantee).count(),
+        caught_mutants(guarantee).count(),
         test_count(guarantee)
     )
 }
@@ -59,8 +59,8 @@ pub(super) fn page(guarantee: &Guarantee) -> String {
         says = escape(guarantee.says),
         steps = href_of_scope(&scopes[0]),
         scenarios = String::from_iter(lessons.map(|(lesson, it)| scenario_tile(lesson, it))),
-        bug_count = bugs(guarantee).count(),
-        bugs = String::from_iter(bugs(guarantee).map(|mutant| bug_row(guarantee, mutant))),
+        bug_count = caught_mutants(guarantee).count(),
+        bugs = String::from_iter(caught_mutants(guarantee).map(|mutant| bug_row(guarantee, mutant))),
         scope_count = scopes.len(),
         properties = escape(&listed(guarantee.properties)),
         liveness = escape(guarantee.liveness),
@@ -97,7 +97,7 @@ fn bug_row(guarantee: &Guarantee, mutant: &Mutant) -> String {
         "<tr><th>{}</th><td><p>{}. {} <small>{caught}</small></p></td><td>{}</td></tr>",
         link_by_name(mutant.name, mutant.name),
         escape(mutant.description),
-        escape(story::notice(mutant.caught_by.name(), Some(mutant)).unwrap_or_default()),
+        escape(story::client_symptom(mutant.caught_by.name(), Some(mutant)).unwrap_or_default()),
         test.unwrap_or_default()
     )
 }
@@ -110,12 +110,12 @@ fn scope_row(scope: &Scope) -> String {
         scope.name,
         escape(&bounds(scope, None)),
         escape(scope.description),
-        reached::start(scope)
+        reached::start_label(scope)
     )
 }
 
 fn test_count(guarantee: &Guarantee) -> usize {
-    Test::of(guarantee).count() + generated::without_steps(guarantee).len()
+    Test::of(guarantee).count() + generated::tests_without_steps(guarantee).len()
 }
 
 fn tests(guarantee: &Guarantee) -> String {
@@ -124,12 +124,14 @@ fn tests(guarantee: &Guarantee) -> String {
         let items = by_kind.entry(test.kind()).or_default();
         items.push(link_by_name(test.name, test.name));
     }
-    let others = Vec::from_iter(generated::without_steps(guarantee).into_iter().map(escape));
+    let others = Vec::from_iter(generated::tests_without_steps(guarantee).into_iter().map(escape));
     let about_others = [
         "Beyond the main model",
         "Real servers follow a path of another model, or a script of faults. This page cannot show the steps.",
     ];
-    let groups = by_kind.into_iter().map(|(kind, items)| (kind.words(), items));
+    let groups = by_kind
+        .into_iter()
+        .map(|(kind, items)| (kind.heading_and_sentence(), items));
     let groups = groups
         .chain([(about_others, others)])
         .filter(|(_, items)| !items.is_empty());

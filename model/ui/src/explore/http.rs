@@ -2,7 +2,7 @@
 //!
 //! Stateright's `tiny_http` has no such bounds. Even to refuse a body, it allocates the announced length.
 
-use super::json_size::nested_values;
+use super::json_size::count_nested_values;
 use katakv_policy::web::Headers;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{Shutdown, TcpStream};
@@ -29,7 +29,7 @@ pub(super) struct Request {
 type Refusal = (&'static str, &'static str);
 
 const MALFORMED: Refusal = ("400 Bad Request", "the request is incomplete, or is not HTTP");
-const FOREIGN: Refusal = (
+const FOREIGN_ORIGIN: Refusal = (
     "403 Forbidden",
     "the request is for another host, or from another site. Open the Explorer at localhost or 127.0.0.1",
 );
@@ -59,7 +59,7 @@ pub(super) fn read(mut stream: &TcpStream) -> Result<Request, Refusal> {
     let host = header("Host");
     let origin = header("Origin");
     if (Headers { host, origin }).are_foreign(|_| false) {
-        return Err(FOREIGN);
+        return Err(FOREIGN_ORIGIN);
     }
     let length = header("Content-Length")
         .map_or(Ok(0), str::parse)
@@ -81,7 +81,7 @@ pub(super) fn read(mut stream: &TcpStream) -> Result<Request, Refusal> {
         return Err(TOO_LARGE);
     }
     let body = body.or(Err(MALFORMED))?;
-    if nested_values(&body) > JSON_VALUES_MAX {
+    if count_nested_values(&body) > JSON_VALUES_MAX {
         return Err(TOO_LARGE);
     }
     let mut words = head.split_whitespace().map(str::to_owned);

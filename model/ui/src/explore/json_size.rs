@@ -1,7 +1,7 @@
 //! Measures JSON before it is parsed, because a parsed value takes far more memory than its text.
 
 /// Counts the items of all arrays and objects in `json`. An empty array or object counts as one item.
-pub(super) fn nested_values(json: &str) -> usize {
+pub(super) fn count_nested_values(json: &str) -> usize {
     let mut bytes = json.bytes();
     let mut is_in_string = false;
     let mut count = 0;
@@ -22,7 +22,7 @@ mod tests {
 
     #[test]
     fn items_count_at_every_depth_but_not_inside_strings() {
-        assert_eq!(nested_values(r#"{"a": [1, 2], "b": {}}"#), 5);
-        assert_eq!(nested_values(r#"["[{,", "\",,,"]"#), 2);
+        assert_eq!(count_nested_values(r#"{"a": [1, 2], "b": {}}"#), 5);
+        assert_eq!(count_nested_values(r#"["[{,", "\",,,"]"#), 2);
     }
 }

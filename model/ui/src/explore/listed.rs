@@ -9,7 +9,7 @@ const NAMED_MAX: usize = 6;
 
 /// Chooses the properties to list by name: first those violated in `last`, the final state of the opened
 /// path, then those of the scope's guarantees, then those that the scope is meant to exercise.
-pub(super) fn properties_of(cluster: &Cluster, last: &State) -> Vec<&'static str> {
+pub(super) fn properties_to_list(cluster: &Cluster, last: &State) -> Vec<&'static str> {
     let mut names = Vec::new();
     let name = cluster.scope.root_name();
     let guarantees = GUARANTEES.iter().filter(|it| it.scopes.contains(&name));

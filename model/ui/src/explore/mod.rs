@@ -113,7 +113,7 @@ enum Ask {
 }
 
 /// Rewrites an error for the browser, where advice about command-line usage would not help.
-fn for_the_page(error: &str) -> String {
+fn browser_error_text(error: &str) -> String {
     error
         .replace(
             "`katakv-model properties` lists them",
@@ -137,7 +137,7 @@ impl Explorer {
         let mut progress = |so_far| report(&json!({ "progress": so_far }).to_string());
         let last = match guard_panic(|| self.try_answer(request, &mut progress)) {
             Some(Ok(answer)) => json!({ "answer": answer }),
-            Some(Err(error)) => json!({ "error": for_the_page(&error) }),
+            Some(Err(error)) => json!({ "error": browser_error_text(&error) }),
             None => json!({ "error": "the model has panicked: please report the address of this page" }),
         };
         report(&last.to_string());
@@ -150,7 +150,7 @@ impl Explorer {
             return Ok(json!(guarantee::page(Guarantee::named(name)?)));
         }
         let world = || World::new(setting, self.language);
-        let address = |claimed| Setting::default().address_of(&claimed, self.language);
+        let address = |claimed| Setting::default().trace_address(&claimed, self.language);
         Ok(match ask {
             Ask::Start => json!(start::page()),
             Ask::Open { name } => match start::full_name(&name)? {
@@ -159,10 +159,10 @@ impl Explorer {
             },
             Ask::Read { name, text } => {
                 let (claimed, setting) = upload::first_trace(&name, &text)?;
-                json!(setting.address_of(&claimed, self.language)?)
+                json!(setting.trace_address(&claimed, self.language)?)
             }
             Ask::Next => world()?.next(&path)?,
-            Ask::Taken => world()?.taken(&path)?,
+            Ask::Taken => world()?.step_texts(&path)?,
             Ask::View { now, width } => {
                 let world = world()?;
                 let walk = world.walk(path.get(..=now).ok_or("the path has no such step")?)?;

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 /// The most unique states of a search. The queue holds whole states, and WebAssembly has 4 GiB at most.
-const UNIQUE_MAX: usize = 2_000_000;
+const UNIQUE_STATES_MAX: usize = 2_000_000;
 
 /// The page's request for a search.
 #[derive(Deserialize)]
@@ -18,7 +18,7 @@ pub(super) struct Wanted {
     text: String,
     /// Whether the budgets of the scope count from the end of the path, as with `find --from`.
     renews: bool,
-    /// The most states to visit, repetitions included, or 0 for [`UNIQUE_MAX`] unique ones.
+    /// The most states to visit, repetitions included, or 0 for [`UNIQUE_STATES_MAX`] unique ones.
     #[serde(default)]
     states: usize,
 }
@@ -68,7 +68,7 @@ impl Wanted {
         cluster = goal.prepare(cluster);
         cluster.scope.stop = watchdog::within_free_memory(cluster.scope.stop);
         let (unique_max, states_max) = match self.states {
-            0 => (UNIQUE_MAX, usize::MAX),
+            0 => (UNIQUE_STATES_MAX, usize::MAX),
             states => (states, states),
         };
         cluster.scope.stop.states_max = unique_max;

@@ -27,10 +27,10 @@ use std::{env, fs, thread};
 /// The default of [`Server::states_max`].
 pub const STATES_MAX: usize = 500_000;
 
-/// [`ADDITIONS`] are inserted before this part of Stateright's page.
+/// [`PAGE_ADDITIONS`] are inserted before this part of Stateright's page.
 const STATERIGHTS_SCRIPT: &str = "<script src=\"app.js\">";
 
-const ADDITIONS: &str = concat!(
+const PAGE_ADDITIONS: &str = concat!(
     "<style>",
     include_str!("../diagram/picture.css"),
     include_str!("../diagram/figure/figure.css"),
@@ -75,7 +75,7 @@ impl<F: FnOnce(&str)> Server<F> {
         opened: Option<(&Claimed, Setting)>,
         language: &'static (dyn Language + Sync),
     ) -> Result<(), ExploreError> {
-        let saved = |file: &str| fs::read_to_string(trace_source::specs().join(file)).ok();
+        let saved = |file: &str| fs::read_to_string(trace_source::specs_dir().join(file)).ok();
         let is_start_page = opened.is_none();
         let base = Trace::new(Scope::BASE.name, None, Vec::new()).into();
         let (claimed, setting) = opened.unwrap_or((&base, Setting::default()));
@@ -86,13 +86,13 @@ impl<F: FnOnce(&str)> Server<F> {
         } else {
             world.setting.address(&path)
         };
-        let names = listed::properties_of(&world.plain, world.walk(&path).map_err(impossible)?.end());
+        let names = listed::properties_to_list(&world.plain, world.walk(&path).map_err(impossible)?.end());
         let banner = Banner::new(&world, &path).map_err(impossible)?;
         let picture: Picture = Box::new(move |steps, next| banner.page(steps, next, Viewport::WIDTH));
         let cluster = world.cluster(&world.own).map_err(impossible)?;
         let model = Explored::new(cluster, &names, world.own, self.states_max, picture);
         let page = Page::Protocol(Explorer { language, saved }, model.handle());
-        self.serve_before(move |hidden| model.serve(hidden), &address, page)
+        self.serve_as_proxy(move |hidden| model.serve(hidden), &address, page)
     }
 
     /// Serves any model, opened at `address`, which begins with `#`.
@@ -104,12 +104,12 @@ impl<F: FnOnce(&str)> Server<F> {
     {
         let states_max = self.states_max;
         let behind = move |hidden| drop(model.checker().target_state_count(states_max).serve(hidden));
-        self.serve_before(behind, address, page)
+        self.serve_as_proxy(behind, address, page)
     }
 
     /// Runs our server in front of Stateright's. `behind` starts Stateright's server at the address that it
     /// gets.
-    fn serve_before(
+    fn serve_as_proxy(
         self,
         behind: impl FnOnce(SocketAddr) + Send + 'static,
         address: &str,
@@ -126,7 +126,7 @@ impl<F: FnOnce(&str)> Server<F> {
         } = self;
         let no_port = |error| ExploreError::Port(port, error);
         let server = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).map_err(no_port)?;
-        let free = TcpListener::bind(&hidden_addresses()[..]).and_then(|listener| listener.local_addr());
+        let free = TcpListener::bind(&stateright_addresses()[..]).and_then(|listener| listener.local_addr());
         let stateright = free.map_err(no_port)?;
         let behind = thread::spawn(move || behind(stateright));
         while let Err(error) = TcpStream::connect(stateright) {
@@ -163,7 +163,7 @@ impl<F: FnOnce(&str)> Server<F> {
                 (Ok(request), _) => match files.get(&*request.url).filter(|_| request.method == "GET") {
                     Some(file) => http::respond(&stream, "200 OK", file),
                     None => {
-                        let (status, body) = ask(stateright, &request.method, &request.url)?;
+                        let (status, body) = query_stateright(stateright, &request.method, &request.url)?;
                         http::respond(&stream, &status, &body)
                     }
                 },
@@ -175,7 +175,7 @@ impl<F: FnOnce(&str)> Server<F> {
 
 /// The addresses that Stateright's server tries to listen on. That server checks neither `Host` nor `Origin`,
 /// so the first is a random loopback address, which a web page cannot guess. macOS has only the second one.
-fn hidden_addresses() -> [SocketAddr; 2] {
+fn stateright_addresses() -> [SocketAddr; 2] {
     let [first, second, third, ..] = RandomState::new().hash_one(()).to_le_bytes();
     let random = Ipv4Addr::new(127, first.clamp(1, 254), second, third);
     [random, Ipv4Addr::LOCALHOST].map(|address| (address, 0).into())
@@ -200,7 +200,7 @@ fn answer(mut stream: &TcpStream, request: &Request, explorer: Explorer) -> io::
 }
 
 /// Sends a request to Stateright's server. Returns the status and the body of the response.
-fn ask(stateright: SocketAddr, method: &str, url: &str) -> io::Result<(String, String)> {
+fn query_stateright(stateright: SocketAddr, method: &str, url: &str) -> io::Result<(String, String)> {
     let mut stream = TcpStream::connect(stateright)?;
     stream.write_all(format!("{method} {url} HTTP/1.0\r\n\r\n").as_bytes())?;
     let response = io::read_to_string(stream)?;
@@ -221,11 +221,11 @@ fn page_files(stateright: SocketAddr) -> io::Result<HashMap<&'static str, String
         .map(env::set_current_dir)
         .transpose()?;
     let routes = ["/", "/app.css", "/app.js", "/knockout-3.5.0.js"];
-    let files = routes.map(|route| Ok((route, ask(stateright, "GET", route)?.1)));
+    let files = routes.map(|route| Ok((route, query_stateright(stateright, "GET", route)?.1)));
     home.map(env::set_current_dir).transpose()?;
     let mut files: HashMap<_, _> = io::Result::from_iter(files)?;
     files.entry("/").and_modify(|page| {
-        let scripts = [ADDITIONS, STATERIGHTS_SCRIPT].concat();
+        let scripts = [PAGE_ADDITIONS, STATERIGHTS_SCRIPT].concat();
         *page = page
             .replacen("lang=\"en_US\"", "lang=\"en\"", 1)
             .replacen(STATERIGHTS_SCRIPT, &scripts, 1);

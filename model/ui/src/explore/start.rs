@@ -3,7 +3,7 @@
 use super::sandbox::lessons;
 use super::{generated, guarantee};
 use crate::diagram::escape;
-use crate::explain::Lacked;
+use crate::explain::MissedWitnessPath;
 use crate::{golden, trace_source};
 use katakv_model_actors::properties::witnesses;
 use katakv_model_actors::scopes::GUARANTEES;
@@ -66,7 +66,7 @@ pub(super) fn trace(name: &str, saved: fn(&str) -> Option<String>) -> Result<Cla
     if let Some(mutant) = mutants::find(name) {
         return match mutant.caught_by {
             CaughtBy::Witness(_) => {
-                let departure = Lacked::of(mutant).map(|it| it.departure.clone());
+                let departure = MissedWitnessPath::of(mutant).map(|it| it.departure.clone());
                 Ok(departure
                     .unwrap_or(Trace::new(mutant.scope, Some(mutant.name), Vec::new()))
                     .into())

@@ -2,8 +2,8 @@
 
 use crate::diagram::{TraceSteps, escape};
 
-pub(super) fn of(steps: &TraceSteps, number: usize) -> String {
-    let (title, [old, new]) = steps.around(number);
+pub(super) fn render(steps: &TraceSteps, number: usize) -> String {
+    let (title, [old, new]) = steps.title_and_tables(number);
     let heads = String::from_iter(steps.members.iter().map(|member| format!("<th>{member}</th>")));
     let rows = steps.rows.iter().zip(old.rows.iter().zip(&new.rows));
     let rows = rows

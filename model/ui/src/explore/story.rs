@@ -4,8 +4,8 @@
 
 use super::address::link_by_name;
 use crate::diagram::escape;
-use crate::diagram::figure::{value_of, with_verbs};
-use crate::explain::{Explained, Lacked};
+use crate::diagram::figure::{name_writes_by_operation, put_value};
+use crate::explain::{Explained, MissedWitnessPath};
 use katakv_core::{EntryId, Payload};
 use katakv_model_actors::properties::Property;
 use katakv_model_actors::words::records::without_ids;
@@ -34,11 +34,11 @@ struct OfMutant {
     notice: Option<String>,
 }
 
-static WORDS: LazyLock<Words> =
+static STORY_TEXTS: LazyLock<Words> =
     LazyLock::new(|| toml::from_str(include_str!("stories.toml")).expect("stories.toml is valid"));
 
 /// The noun that replaces a quoted message in a violation, by the message's first word.
-const MESSAGES: [(&str, &str); 6] = [
+const MESSAGE_NOUNS: [(&str, &str); 6] = [
     ("Append ", "an append"),
     ("Appended ", "an acknowledgement"),
     ("Vote ", "a vote"),
@@ -49,25 +49,25 @@ const MESSAGES: [(&str, &str); 6] = [
 
 /// What the property called `name` promises.
 pub(super) fn promise(name: &str) -> Option<&'static str> {
-    Some(&WORDS.properties.get(name)?[0])
+    Some(&STORY_TEXTS.properties.get(name)?[0])
 }
 
 /// The texts that `stories.toml` has for `mutant`, if `property` is the one that catches it.
-fn own_words(property: &str, mutant: Option<&Mutant>) -> Option<&'static OfMutant> {
-    WORDS
+fn mutant_texts(property: &str, mutant: Option<&Mutant>) -> Option<&'static OfMutant> {
+    STORY_TEXTS
         .mutants
         .get(mutant.filter(|it| it.caught_by.name() == property)?.name)
 }
 
 /// What a client would notice if the property is violated, by the mistake of `mutant` if there is one.
-pub(super) fn notice(property: &str, mutant: Option<&Mutant>) -> Option<&'static str> {
-    let own = own_words(property, mutant).and_then(|it| it.notice.as_deref());
-    own.or_else(|| Some(&WORDS.properties.get(property)?[1]))
+pub(super) fn client_symptom(property: &str, mutant: Option<&Mutant>) -> Option<&'static str> {
+    let own = mutant_texts(property, mutant).and_then(|it| it.notice.as_deref());
+    own.or_else(|| Some(&STORY_TEXTS.properties.get(property)?[1]))
 }
 
 /// Rewrites the output of a mistake, or of the correct protocol in its place, in plainer words.
 pub(super) fn plain_output(text: &str) -> String {
-    reworded(text.to_owned(), &WORDS.outputs)
+    reworded(text.to_owned(), &STORY_TEXTS.outputs)
 }
 
 fn reworded(text: String, phrases: &BTreeMap<String, String>) -> String {
@@ -77,8 +77,8 @@ fn reworded(text: String, phrases: &BTreeMap<String, String>) -> String {
 }
 
 /// The meanings of our own words in `text`, or `None` if it has none.
-pub(super) fn terms(text: &str) -> Option<String> {
-    let used = WORDS.terms.iter().filter(|(stem, _)| text.contains(*stem));
+pub(super) fn term_definitions(text: &str) -> Option<String> {
+    let used = STORY_TEXTS.terms.iter().filter(|(stem, _)| text.contains(*stem));
     let meanings = Vec::from_iter(used.map(|(_, meaning)| meaning.as_str()));
     (!meanings.is_empty()).then(|| meanings.join(" "))
 }
@@ -154,16 +154,16 @@ impl Story {
             Some(question @ Question::Eventually { .. }) => format!("Your own property: {question}."),
             _ => format!("Your own property: `{property}` is true in every state."),
         };
-        let narrower = own_words(property, mutant).and_then(|it| it.promise.as_deref());
+        let narrower = mutant_texts(property, mutant).and_then(|it| it.promise.as_deref());
         let (promised, what) = match narrower.or(promise(property)) {
-            Some(promise) => (promise, plain(&as_clause(&why), states)),
+            Some(promise) => (promise, in_plain_words(&as_clause(&why), states)),
             None => (&*own, as_clause(&why)),
         };
         let wrong = format!("{}{when}<em>{}</em>.", cause.unwrap_or_default(), escape(&what));
         let class = if is_cycle { "cycle" } else { "broken" };
         Some(Story {
             property: property.to_owned(),
-            markup: rows(escape(promised), class, wrong, notice(property, mutant)),
+            markup: rows(escape(promised), class, wrong, client_symptom(property, mutant)),
             step,
             why: [why],
         })
@@ -172,10 +172,10 @@ impl Story {
 
 /// The story of a mutant that violates no property, but keeps a witness from happening. `correct` is the address of
 /// the correct protocol's path to that witness.
-pub(super) fn of_lacked(lacked: &Lacked, path: &Explained, correct: &str) -> String {
-    let Lacked { mutant, mistake, .. } = lacked;
+pub(super) fn missed_witness_story(lacked: &MissedWitnessPath, path: &Explained, correct: &str) -> String {
+    let MissedWitnessPath { mutant, mistake, .. } = lacked;
     let witness = mutant.caught_by.name();
-    let promise = own_words(witness, Some(mutant)).and_then(|it| it.promise.as_deref());
+    let promise = mutant_texts(witness, Some(mutant)).and_then(|it| it.promise.as_deref());
     let promised = format!(
         "{} (<a href=\"{}\">see the correct run</a>).",
         escape(promise.unwrap_or(witness).trim_end_matches('.')),
@@ -191,7 +191,7 @@ pub(super) fn of_lacked(lacked: &Lacked, path: &Explained, correct: &str) -> Str
         escape(mutant.description),
         escape(witness)
     );
-    rows(promised, "lacked", wrong, notice(witness, Some(mutant)))
+    rows(promised, "lacked", wrong, client_symptom(witness, Some(mutant)))
 }
 
 pub(super) fn link(step: usize) -> String {
@@ -229,11 +229,11 @@ fn as_clause(why: &str) -> String {
 }
 
 /// Replaces the ids of entries and the fields of messages in `text` with words.
-fn plain(text: &str, states: &[State]) -> String {
-    let pieces = without_ids(&with_verbs(text, states));
+fn in_plain_words(text: &str, states: &[State]) -> String {
+    let pieces = without_ids(&name_writes_by_operation(text, states));
     let mut text = String::from_iter(pieces.split_inclusive('”').map(|piece| {
         let quoted = piece.split_once('“').and_then(|(before, quoted)| {
-            let (_, noun) = MESSAGES.iter().find(|(kind, _)| quoted.starts_with(kind))?;
+            let (_, noun) = MESSAGE_NOUNS.iter().find(|(kind, _)| quoted.starts_with(kind))?;
             Some([before, noun].concat())
         });
         quoted.unwrap_or(piece.to_owned())
@@ -241,7 +241,7 @@ fn plain(text: &str, states: &[State]) -> String {
     let logs = states.iter().flat_map(State::all);
     let entries = BTreeSet::from_iter(logs.flat_map(|replica| replica.node().log().all()));
     for entry in entries.iter().rev() {
-        let words = match (&entry.payload, value_of(entry)) {
+        let words = match (&entry.payload, put_value(entry)) {
             (Payload::Barrier, _) => format!("the empty entry of epoch {}", entry.id.epoch.0),
             (Payload::Group(group), _) if group.members.is_joint() => {
                 "the entry that begins joint consensus".to_owned()
@@ -258,7 +258,7 @@ fn plain(text: &str, states: &[State]) -> String {
     let name = |id: EntryId| match Vec::from_iter(entries.iter().filter(|it| it.id == id))[..] {
         [entry]
             if matches!(entry.payload, Payload::Op(_))
-                && let Some(value) = value_of(entry) =>
+                && let Some(value) = put_value(entry) =>
         {
             format!("the write {value}")
         }
@@ -285,7 +285,7 @@ fn plain(text: &str, states: &[State]) -> String {
             }
         }
     }
-    reworded(plain, &WORDS.phrases)
+    reworded(plain, &STORY_TEXTS.phrases)
 }
 
 #[cfg(test)]
@@ -298,16 +298,19 @@ mod tests {
         let mut names = BTreeSet::from_iter(properties::ALL.iter().map(|it| it.name));
         names.extend(katakv_model_search::liveness::BUILT_IN.iter().map(|it| it.name));
         names.insert(mutants::STUCK);
-        assert_eq!(names, WORDS.properties.keys().map(String::as_str).collect());
+        assert_eq!(names, STORY_TEXTS.properties.keys().map(String::as_str).collect());
         for mutant in mutants::ALL {
             assert!(
-                notice(mutant.caught_by.name(), Some(mutant)).is_some(),
+                client_symptom(mutant.caught_by.name(), Some(mutant)).is_some(),
                 "{}",
                 mutant.name
             );
         }
         assert_eq!(
-            WORDS.mutants.keys().find(|name| mutants::find(name).is_none()),
+            STORY_TEXTS
+                .mutants
+                .keys()
+                .find(|name| mutants::find(name).is_none()),
             None
         );
     }

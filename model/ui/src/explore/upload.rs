@@ -1,6 +1,6 @@
 //! Reads the first trace of a file that the user has opened in the page.
 
-use super::json_size::nested_values;
+use super::json_size::count_nested_values;
 use super::{Divergence, Setting};
 use katakv_model_process::text_file;
 use katakv_model_trace::{Claimed, file::ReadError};
@@ -31,7 +31,7 @@ fn first_json_value(text: &str) -> Result<&str, String> {
         Some(Ok(_)) => &text[..values.byte_offset()],
         _ => text,
     };
-    if nested_values(first) > JSON_VALUES_MAX {
+    if count_nested_values(first) > JSON_VALUES_MAX {
         return Err("the file is too large for the page: open a file with a single trace".to_owned());
     }
     Ok(first)

@@ -56,7 +56,10 @@ impl View<'_> {
 
     pub(super) fn markup(&self, steps: &TraceSteps, parts: &Parts, viewport: &Viewport<'_>) -> String {
         let [picture, heads] = diagram::compact(steps, viewport);
-        self.frame(parts, [&heads, &picture, &state_panel::of(steps, viewport.now)])
+        self.frame(
+            parts,
+            [&heads, &picture, &state_panel::render(steps, viewport.now)],
+        )
     }
 
     /// The frame around the markup of a timeline and of the whole state.

@@ -1,12 +1,16 @@
 //! Small charts. They take their colours from the page.
 
-use super::tables::{cell, number, table};
+use super::tables::{cell, number_cell, table};
 use super::{Edges, Sample};
 use katakv_model_process::text::grouped;
 
 /// Renders a table cell with a curve of how a scope's unique states have grown, up to `unique` after
 /// `seconds`.
-pub(super) fn growth<'a>(samples: impl Iterator<Item = &'a Sample>, seconds: f64, unique: usize) -> String {
+pub(super) fn growth_chart<'a>(
+    samples: impl Iterator<Item = &'a Sample>,
+    seconds: f64,
+    unique: usize,
+) -> String {
     let width = 150.0;
     let height = 30.0;
     let points: String = samples
@@ -26,7 +30,7 @@ pub(super) fn growth<'a>(samples: impl Iterator<Item = &'a Sample>, seconds: f64
 
 /// How many edges of each kind the model has, and how many real nodes have taken. The bars are logarithmic:
 /// there are a thousand times more deliveries than crashes.
-pub(super) fn edges(all: &[Edges]) -> String {
+pub(super) fn edge_coverage_chart(all: &[Edges]) -> String {
     let most = all.iter().map(|edges| edges.in_model).max().unwrap_or(0);
     let percent = |count: usize| 100.0 * (count as f64).ln_1p() / (most.max(1) as f64).ln_1p();
     let rows = all.iter().map(|edges| {
@@ -36,7 +40,7 @@ pub(super) fn edges(all: &[Edges]) -> String {
             "<td><div class=\"all\" style=\"width:{in_model:.1}%\"></div>\
              <div class=\"taken\" style=\"width:{taken:.1}%\"></div></td>"
         );
-        let numbers = [edges.taken, edges.in_model].map(|count| number(grouped(count)));
+        let numbers = [edges.taken, edges.in_model].map(|count| number_cell(grouped(count)));
         format!("{}{bars}{}", cell(&edges.class), numbers.concat())
     });
     table("bars", "kind|in the model, and taken|taken|of", rows)

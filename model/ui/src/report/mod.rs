@@ -109,7 +109,7 @@ impl Report {
             });
             std::fs::write(directory.join(link(name)), diagram::page(&trace_steps))?;
         }
-        std::fs::write(directory.join("index.html"), page::of(self))
+        std::fs::write(directory.join("index.html"), page::render(self))
     }
 
     /// Every counterexample: what it belongs to, its trace, and how a real node differs from the model at its

@@ -1,6 +1,6 @@
 //! The page of a run.
 
-use super::tables::{cell, classed, name, number, table};
+use super::tables::{cell, cell_with_class, name_cell, number_cell, table};
 use super::{PartResult, Report, chart, seeded_bugs};
 use crate::diagram::escape;
 use katakv_model_actors::properties;
@@ -12,7 +12,7 @@ use katakv_model_search::mutant_search::MutantResult;
 use katakv_model_search::verdicts::{self, PropertyVerdict};
 
 /// Renders the whole page.
-pub(super) fn of(report: &Report) -> String {
+pub(super) fn render(report: &Report) -> String {
     let mut body = parts(&report.parts);
     if !report.checked.is_empty() {
         body += &scopes(report);
@@ -24,7 +24,7 @@ pub(super) fn of(report: &Report) -> String {
     if !report.edges.is_empty() {
         body += "<h2>Edges, by kind</h2>\n<p>The edges of the replayed scopes' state graphs, and how many \
                  of them real nodes have taken. The bars are logarithmic.</p>\n";
-        body += &chart::edges(&report.edges);
+        body += &chart::edge_coverage_chart(&report.edges);
     }
     body.extend(report.seeded_bugs.as_ref().map(seeded_bugs::section));
     body.extend(report.texts.iter().map(|(title, text)| preformatted(title, text)));
@@ -57,7 +57,7 @@ fn parts(parts: &[PartResult]) -> String {
         format!(
             "{}{}{}",
             cell(part.name),
-            classed(class, if part.holds { "passes" } else { part.verdict() }),
+            cell_with_class(class, if part.holds { "passes" } else { part.verdict() }),
             cell(&summary)
         )
     });
@@ -71,21 +71,21 @@ fn scopes(report: &Report) -> String {
             .iter()
             .filter(|sample| sample.scope == checked.scope.name);
         let verdict = match checked.verdict() {
-            Verdict::Holds => classed("good", &verdicts::counted(std::slice::from_ref(checked))),
-            Verdict::NotExhausted => classed("open", "not exhausted"),
-            Verdict::Fails => classed("bad", "fails"),
+            Verdict::Holds => cell_with_class("good", &verdicts::counted(std::slice::from_ref(checked))),
+            Verdict::NotExhausted => cell_with_class("open", "not exhausted"),
+            Verdict::Fails => cell_with_class("bad", "fails"),
         };
         let rate = checked.unique as f64 / checked.seconds.max(1e-6);
         [
-            name(checked.scope.name, checked.path().is_some()),
+            name_cell(checked.scope.name, checked.path().is_some()),
             verdict,
-            number(grouped(checked.unique)),
-            chart::growth(samples, checked.seconds, checked.unique),
-            number(format!("{:.1}", checked.seconds)),
-            number(grouped(rate as usize)),
-            number(checked.depth),
-            number(checked.memory_mib),
-            number(format!("{:.0e}", checked.collision_probability())),
+            number_cell(grouped(checked.unique)),
+            chart::growth_chart(samples, checked.seconds, checked.unique),
+            number_cell(format!("{:.1}", checked.seconds)),
+            number_cell(grouped(rate as usize)),
+            number_cell(checked.depth),
+            number_cell(checked.memory_mib),
+            number_cell(format!("{:.0e}", checked.collision_probability())),
         ]
         .concat()
     });
@@ -106,7 +106,7 @@ fn properties(report: &Report) -> String {
             PropertyVerdict::Holds => "good",
             _ => "open",
         };
-        let verdict = classed(class, &verdict.to_string());
+        let verdict = cell_with_class(class, &verdict.to_string());
         let description = escape(property.description);
         let source = escape(property.source);
         let details = format!("<td>{description} <span class=\"aside\">({source})</span></td>");
@@ -130,12 +130,12 @@ fn mutants(results: &[MutantResult]) -> String {
         };
         let class = if result.as_expected() { "good" } else { "bad" };
         [
-            name(mutant.name, steps.is_some()),
+            name_cell(mutant.name, steps.is_some()),
             cell(mutant.description),
             cell(mutant.scope),
-            number(steps.map_or("-".into(), |steps| steps.to_string())),
-            number(grouped(result.unique)),
-            classed(class, &caught_by),
+            number_cell(steps.map_or("-".into(), |steps| steps.to_string())),
+            number_cell(grouped(result.unique)),
+            cell_with_class(class, &caught_by),
             cell(&result.also.join(", ")),
         ]
         .concat()

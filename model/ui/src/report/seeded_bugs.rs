@@ -1,6 +1,6 @@
 //! Seeded bugs in the node around the protocol, and the test layers that catch them.
 
-use super::tables::{cell, classed, table};
+use super::tables::{cell, cell_with_class, table};
 use super::{escape, link};
 use katakv_model_trace::Trace;
 
@@ -51,8 +51,8 @@ fn row(row: &SeededBug) -> String {
         false => "<td class=\"mark aside\"><span title=\"not caught\">·</span></td>",
     });
     let verdict = match row.caught.contains(&true) {
-        true => classed("good", "caught"),
-        false => classed("bad", "SURVIVED"),
+        true => cell_with_class("good", "caught"),
+        false => cell_with_class("bad", "SURVIVED"),
     };
     let shortest = row.shortest.as_ref().map(|(trace, divergence)| {
         let link = link(&row.bug);

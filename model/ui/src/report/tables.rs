@@ -14,20 +14,20 @@ pub(super) fn table(class: &str, heads: &str, rows: impl Iterator<Item = String>
 }
 
 pub(super) fn cell(text: &str) -> String {
-    classed("", text)
+    cell_with_class("", text)
 }
 
 /// A cell with a class of the style sheet: `good`, `open`, `bad`, `aside`.
-pub(super) fn classed(class: &str, text: &str) -> String {
+pub(super) fn cell_with_class(class: &str, text: &str) -> String {
     format!("<td class=\"{class}\">{}</td>", escape(text))
 }
 
-pub(super) fn number(number: impl Display) -> String {
+pub(super) fn number_cell(number: impl Display) -> String {
     format!("<td class=\"number\">{number}</td>")
 }
 
 /// A cell with a name. It links to the page of its counterexample, if there is one.
-pub(super) fn name(name: &str, has_counterexample: bool) -> String {
+pub(super) fn name_cell(name: &str, has_counterexample: bool) -> String {
     match has_counterexample {
         true => format!("<td><a href=\"{}\">{}</a></td>", link(name), escape(name)),
         false => cell(name),

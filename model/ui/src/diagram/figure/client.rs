@@ -6,14 +6,15 @@ use katakv_core::{EntryId, NodeId, session::Token};
 use katakv_model_actors::{CLIENT, SECOND_CLIENT, State};
 use katakv_model_process::text::joined;
 
-const OWN: &str = "acknowledged writes";
+const OWN_WRITES_TITLE: &str = "acknowledged writes";
 
 impl Figure<'_> {
     /// Renders one client with its session token, and the entries and values of its acknowledged writes.
     pub(crate) fn client(&self, token: &Token, writes: impl Iterator<Item = (EntryId, String)>) -> String {
-        tier(
+        titled_box(
             "client",
-            &(token_part("", &token_text(token)) + &self.acknowledged(OWN, writes)),
+            &(token_part("", &token_text(token))
+                + &self.render_acknowledged_writes(OWN_WRITES_TITLE, writes)),
         )
     }
 
@@ -23,15 +24,15 @@ impl Figure<'_> {
         let acknowledged = |client: Option<NodeId>| {
             let own = Vec::from_iter(writes.iter().filter(|it| it.0 == client));
             let cells = own.iter().map(|(_, at, value)| (*at, value.clone()));
-            let title = client.map_or("acknowledged to other clients", |_| OWN);
+            let title = client.map_or("acknowledged to other clients", |_| OWN_WRITES_TITLE);
             let is_shown =
                 !own.is_empty() || client == Some(CLIENT) && writes.iter().all(|it| it.0.is_some());
-            is_shown.then(|| self.acknowledged(title, cells))
+            is_shown.then(|| self.render_acknowledged_writes(title, cells))
         };
         let content = |place, client| {
             String::from_iter(self.token(place).into_iter().chain(acknowledged(Some(client))))
         };
-        let first = tier(
+        let first = titled_box(
             "client",
             &(content(0, CLIENT) + &acknowledged(None).unwrap_or_default()),
         );
@@ -42,7 +43,7 @@ impl Figure<'_> {
         format!(
             "<div class=\"clients\">{first}{}{}</div>",
             String::from_iter(between.map(|note| note.markup("rightward"))),
-            tier("client2", &content(1, SECOND_CLIENT))
+            titled_box("client2", &content(1, SECOND_CLIENT))
         )
     }
 
@@ -65,13 +66,17 @@ impl Figure<'_> {
         )
     }
 
-    fn acknowledged(&self, title: &str, writes: impl Iterator<Item = (EntryId, String)>) -> String {
-        let writes = entries(writes.map(|(at, value)| entry(at, self.named(at), &value)));
+    fn render_acknowledged_writes(
+        &self,
+        title: &str,
+        writes: impl Iterator<Item = (EntryId, String)>,
+    ) -> String {
+        let writes = entries(writes.map(|(at, value)| entry(at, self.violation_class(at), &value)));
         part("acknowledged", "", &format!("<small>{title}</small>{writes}"))
     }
 }
 
-fn tier(name: &str, content: &str) -> String {
+fn titled_box(name: &str, content: &str) -> String {
     format!("<div class=\"tier\"><strong>{name}</strong>{content}</div>")
 }
 

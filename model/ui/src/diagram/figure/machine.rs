@@ -2,7 +2,7 @@
 
 use super::{Fault, Figure};
 use crate::diagram::escape;
-use crate::explain::words_of;
+use crate::explain::sentence_words;
 use katakv_core::{
     Effect, Entry, EntryId, Index, Log, MemLog, Membership, NodeId, Op, Payload, Progress, Role, Timer,
 };
@@ -30,7 +30,7 @@ impl Figure<'_> {
     pub(crate) fn class(&self, id: NodeId) -> String {
         let node = self.state.replica(id).node();
         let role = match node.role() {
-            _ if self.has(id, Fault::Down) => "down",
+            _ if self.has_fault(id, Fault::Down) => "down",
             Role::Leader(_) => "leader",
             Role::Follower { .. } => "follower",
             Role::PreCandidate { .. } | Role::Candidate { .. } => "candidate",
@@ -42,7 +42,7 @@ impl Figure<'_> {
     pub(crate) fn log(&self, id: NodeId) -> String {
         format!(
             "<div class=\"figure listed\">{}</div>",
-            self.memory(self.state.replica(id))
+            self.render_log_cells(self.state.replica(id))
         )
     }
 
@@ -78,9 +78,9 @@ impl Figure<'_> {
         let id = replica.node().id();
         // The model restarts a node in the same step as its crash. A game restarts it later, and until then
         // only the node's disk exists.
-        let is_down = self.has(id, Fault::Down);
+        let is_down = self.has_fault(id, Fault::Down);
         let disk = self.cells(replica.disk().log(), |_| ("", ""));
-        let memory = self.memory(replica);
+        let memory = self.render_log_cells(replica);
         let log = match (is_down, self.details.contains(&Detail::Disk)) {
             (true, true) => row(id, "log", "memory", &remark("lost in the crash")),
             (true, false) => row(id, "log", "log on its disk", &disk),
@@ -91,15 +91,19 @@ impl Figure<'_> {
             Detail::Disk if replica.disk().damaged() => row(id, "disk", "damaged disk", &disk),
             Detail::Disk => row(id, "disk", "disk", &disk),
             _ if is_down => String::new(),
-            Detail::Window => String::from_iter(node.followers().map(|(peer, it)| window(node, peer, it))),
-            Detail::Timer => self.timer(id) + &unanswered(node),
-            Detail::Vote => vote(replica),
+            Detail::Window => String::from_iter(
+                node.followers()
+                    .map(|(peer, it)| render_follower_progress(node, peer, it)),
+            ),
+            Detail::Timer => self.timer(id) + &render_check_quorum(node),
+            Detail::Vote => render_vote(replica),
             Detail::Quarantine => {
                 let kept = node.store().in_quarantine().iter();
-                let kept = entries(kept.map(|it| entry(it.id, self.named(it.id), &content(it))));
+                let kept =
+                    entries(kept.map(|it| entry(it.id, self.violation_class(it.id), &entry_summary(it))));
                 row(id, "quarantine", "quarantine", &kept)
             }
-            Detail::Store => store(node),
+            Detail::Store => render_store(node),
             Detail::Members if node.is_empty_learner() => row(id, "members", "members", &remark("none")),
             Detail::Members => row(id, "members", "members", &self.members(node)),
             Detail::Rebuild => {
@@ -114,7 +118,7 @@ impl Figure<'_> {
     fn heading(&self, replica: &Replica) -> String {
         let node = replica.node();
         let id = replica.node().id();
-        let is_down = self.has(id, Fault::Down);
+        let is_down = self.has_fault(id, Fault::Down);
         // The first clause of a violation is about every node that it names. Later clauses also name nodes
         // that are merely voters or members.
         let first_clauses = self
@@ -122,9 +126,9 @@ impl Figure<'_> {
             .iter()
             .flat_map(|why| why.split([',', ':']).next());
         let is_named = first_clauses
-            .flat_map(words_of)
+            .flat_map(sentence_words)
             .any(|word| word == id.to_string())
-            || self.later_clause(id).is_some();
+            || self.violation_clause_about(id).is_some();
         let mut content = format!(
             "<strong class=\"{}\">{id}</strong><small>epoch {}</small><b>{}</b>",
             if is_named { "named" } else { "" },
@@ -136,9 +140,9 @@ impl Figure<'_> {
             }
         );
         for (is_so, fault) in [
-            (self.has(id, Fault::CutOff), "cut off"),
-            (self.has(id, Fault::Stalled), "disk stalled"),
-            (self.has(id, Fault::Away), "stays down"),
+            (self.has_fault(id, Fault::CutOff), "cut off"),
+            (self.has_fault(id, Fault::Stalled), "disk stalled"),
+            (self.has_fault(id, Fault::Away), "stays down"),
             // The model keeps the memory that a replica had before it failed.
             (replica.refused(), "has failed"),
         ] {
@@ -149,7 +153,7 @@ impl Figure<'_> {
 
     /// Finds a later clause of a violation whose subject is the node. Returns the rest of the violation from
     /// there.
-    fn later_clause(&self, id: NodeId) -> Option<&str> {
+    fn violation_clause_about(&self, id: NodeId) -> Option<&str> {
         let leads = [", and", ", but", ";", "is violated:"].map(|lead| format!("{lead} {id} "));
         let rest = |lead| self.violations.iter().find_map(|why| why.split_once(lead));
         Some(leads.iter().map(String::as_str).find_map(rest)?.1)
@@ -160,7 +164,7 @@ impl Figure<'_> {
     fn members(&self, node: &MemNode) -> String {
         let members = node.members();
         let joint = if members.is_joint() { "joint: " } else { "" };
-        let clause = self.later_clause(node.id()).unwrap_or_default();
+        let clause = self.violation_clause_about(node.id()).unwrap_or_default();
         let is_named = clause.ends_with(&format!("a majority of {members}"));
         let class = if is_named { "named" } else { "" };
         format!("<span class=\"{class}\">{joint}{members}</span>")
@@ -174,18 +178,18 @@ impl Figure<'_> {
         let earlier = &ids[..ids.len().saturating_sub(self.entries_max)];
         let hidden = earlier
             .iter()
-            .take_while(|id| self.named(**id).is_empty())
+            .take_while(|id| self.violation_class(**id).is_empty())
             .count();
         let cells = ids[hidden..].iter().map(|&id| {
             let (class, suffix) = marks(id);
-            let text = log.entry(id.index).map_or("snap".to_owned(), content) + suffix;
-            entry(id, &format!("{class} {}", self.named(id)), &text)
+            let text = log.entry(id.index).map_or("snap".to_owned(), entry_summary) + suffix;
+            entry(id, &format!("{class} {}", self.violation_class(id)), &text)
         });
         let earlier = (hidden > 0).then(|| format!("<em>{hidden} earlier</em>"));
         entries(earlier.into_iter().chain(cells))
     }
 
-    fn memory(&self, replica: &Replica) -> String {
+    fn render_log_cells(&self, replica: &Replica) -> String {
         let node = replica.node();
         let disk = replica.disk();
         self.cells(node.log(), |id| {
@@ -270,7 +274,7 @@ pub(crate) fn rebuild_id(node: &MemNode) -> Option<String> {
 }
 
 /// The value that an entry puts.
-pub(crate) fn value_of(entry: &Entry) -> Option<String> {
+pub(crate) fn put_value(entry: &Entry) -> Option<String> {
     match entry.payload.ops().first()? {
         Op::Put { value, .. } | Op::PutWithTtl { value, .. } => Some(value.to_string()),
         _ => None,
@@ -278,19 +282,19 @@ pub(crate) fn value_of(entry: &Entry) -> Option<String> {
 }
 
 /// A word for the acknowledged write, such as `delete`. `None` if the write puts a value.
-pub(crate) fn verb_of(ack: &Ack, states: &[State]) -> Option<String> {
+pub(crate) fn operation_name(ack: &Ack, states: &[State]) -> Option<String> {
     let mut logs = states.iter().map(|state| state.replica(ack.node).node().log());
     let entry = logs.find_map(|log| log.entry(ack.at.index).filter(|it| it.id == ack.at))?;
-    (value_of(entry).is_none() && !entry.payload.ops().is_empty()).then(|| content(entry))
+    (put_value(entry).is_none() && !entry.payload.ops().is_empty()).then(|| entry_summary(entry))
 }
 
 /// Names each write in `text` that puts no value by its operation, as in `the delete (e1:3)`. The model names
 /// every write after a value, as in `v1 (e1:3)`.
-pub(crate) fn with_verbs(text: &str, states: &[State]) -> String {
+pub(crate) fn name_writes_by_operation(text: &str, states: &[State]) -> String {
     // Only a whole word is the name of a write. In `k=v1`, it is a value.
     let mut text = format!(" {text}");
     for ack in states.last().iter().flat_map(|state| &state.history.acks) {
-        if let Some(verb) = verb_of(ack, states) {
+        if let Some(verb) = operation_name(ack, states) {
             let [old, new] =
                 [format!("v{}", ack.write), format!("the {verb}")].map(|it| format!(" {it} ({})", ack.at));
             text = text
@@ -302,9 +306,9 @@ pub(crate) fn with_verbs(text: &str, states: &[State]) -> String {
 }
 
 /// Describes an entry in one word. The word for a barrier is empty.
-fn content(entry: &Entry) -> String {
+fn entry_summary(entry: &Entry) -> String {
     let first_word = |text: String| String::from_iter(text.split(' ').next());
-    value_of(entry).unwrap_or_else(|| match (&entry.payload, entry.payload.ops().first()) {
+    put_value(entry).unwrap_or_else(|| match (&entry.payload, entry.payload.ops().first()) {
         (Payload::Barrier, _) => String::new(),
         (Payload::Group(group), _) => match group.members.moving {
             Some(moving) if !moving.is_joint => format!("+{}", moving.to),
@@ -335,7 +339,7 @@ pub(super) fn entries(cells: impl Iterator<Item = String>) -> String {
 }
 
 /// Renders what a leader knows of each of its entries at one follower.
-fn window(leader: &MemNode, follower: NodeId, progress: &Progress) -> String {
+fn render_follower_progress(leader: &MemNode, follower: NodeId, progress: &Progress) -> String {
     let Progress {
         matched,
         next,
@@ -367,7 +371,7 @@ fn window(leader: &MemNode, follower: NodeId, progress: &Progress) -> String {
 }
 
 /// Renders a leader's counts for check-quorum.
-fn unanswered(node: &MemNode) -> String {
+fn render_check_quorum(node: &MemNode) -> String {
     let limit = node.config().limits.quorum_heartbeats;
     let counts = String::from_iter(node.followers().map(|(peer, progress)| {
         let missed = progress.missed_heartbeats;
@@ -380,7 +384,7 @@ fn unanswered(node: &MemNode) -> String {
     part(&format!("{}-unanswered", node.id()), "counts", &content)
 }
 
-fn vote(replica: &Replica) -> String {
+fn render_vote(replica: &Replica) -> String {
     let node = replica.node();
     let ballot = node.hard().vote.map(|candidate| {
         let (class, words) = if replica.disk().hard() == node.hard() {
@@ -394,7 +398,7 @@ fn vote(replica: &Replica) -> String {
     row(node.id(), "vote", &title, &entries(ballot.into_iter()))
 }
 
-fn store(node: &MemNode) -> String {
+fn render_store(node: &MemNode) -> String {
     let pairs = node.store().data().iter();
     let pairs = joined(pairs.map(|(key, found)| format!("{key} = {}", found.value)), ", ");
     let applied = (node.applied() != EntryId::ZERO).then(|| {

@@ -7,10 +7,10 @@ mod client;
 mod machine;
 
 pub(crate) use client::token_text;
-pub(crate) use machine::{Detail, rebuild_id, role, value_of, verb_of, with_verbs};
+pub(crate) use machine::{Detail, name_writes_by_operation, operation_name, put_value, rebuild_id, role};
 
 use super::text::escape;
-use crate::explain::{Explained, words_of};
+use crate::explain::{Explained, sentence_words};
 use katakv_core::{EntryId, Message, NodeId};
 use katakv_model_actors::{Action, CLIENT, Cluster, Msg, SECOND_CLIENT, State};
 use katakv_model_process::text::joined;
@@ -18,7 +18,7 @@ use machine::part;
 
 pub(crate) const STYLE: &str = include_str!("figure.css");
 
-pub(crate) const KEY: &str = "<b>e1:2</b> is the entry of epoch 1 (Raft's term) at index 2. Each leader begins with an \
+pub(crate) const LEGEND: &str = "<b>e1:2</b> is the entry of epoch 1 (Raft's term) at index 2. Each leader begins with an \
     empty entry. <b>✓</b>: known to be committed. A dashed entry is not on disk yet.";
 
 /// A fault that keeps a node from working.
@@ -115,13 +115,13 @@ impl<'a> Figure<'a> {
         self.state.all().map(|replica| replica.node().id()).collect()
     }
 
-    fn has(&self, id: NodeId, fault: Fault) -> bool {
+    fn has_fault(&self, id: NodeId, fault: Fault) -> bool {
         self.faults.contains(&(id, fault))
     }
 
     /// The CSS class of an entry, which is empty unless a violation names the entry.
-    fn named(&self, id: EntryId) -> &'static str {
-        let mut words = self.violations.iter().flat_map(|why| words_of(why));
+    fn violation_class(&self, id: EntryId) -> &'static str {
+        let mut words = self.violations.iter().flat_map(|why| sentence_words(why));
         let is_named = words.any(|word| word == id.to_string());
         if is_named { "named" } else { "" }
     }
@@ -212,7 +212,7 @@ pub(crate) fn label(message: &Msg) -> String {
         Msg::Peer(Message::Append { entries, .. }) => {
             let names = entries
                 .iter()
-                .map(|it| value_of(it).unwrap_or_else(|| it.id.to_string()));
+                .map(|it| put_value(it).unwrap_or_else(|| it.id.to_string()));
             format!("Append {}", joined(names, ", "))
         }
         other => other.to_string(),

@@ -1,7 +1,7 @@
 //! Draws each message as an arrow from the step that sends it to the step that delivers it, or as a stub if
 //! no step does.
 
-use super::layout::{LINE, Layout, is_rightwards};
+use super::layout::{Layout, TEXT_LINE_HEIGHT, is_rightwards};
 use super::shapes::Svg;
 use crate::diagram::sent_messages::SentMessage;
 use crate::diagram::text::{escape, shortened};
@@ -29,10 +29,10 @@ impl Svg {
         let class = format!("label{end}");
         for (place, delivered) in sent.delivered.iter().enumerate() {
             let arrives = layout.rows[*delivered].arrives;
-            self.put(format_args!("<g><title>{}</title>", escape(&sent.text())));
+            self.push_markup(format_args!("<g><title>{}</title>", escape(&sent.text())));
             // A horizontal arrow has its label above it. Other arrows come from above, so their labels go
             // below.
-            if sent.is_at_once() {
+            if sent.is_delivered_at_once() {
                 self.arrow("message", (from, arrives), (tip, arrives));
                 self.label(&class, (tip - 10 * side, arrives - 4), &label(sent, ""));
             } else if place == 0 {
@@ -43,7 +43,7 @@ impl Svg {
                 self.arrow("message stub", (tip - 34 * side, arrives - 6), (tip, arrives));
                 self.label(&class, (tip - 10 * side, arrives + 12), &label(sent, " again"));
             }
-            self.put(format_args!("</g>"));
+            self.push_markup(format_args!("</g>"));
         }
     }
 
@@ -51,8 +51,8 @@ impl Svg {
     pub(super) fn stubs<'a>(&mut self, layout: &Layout, sent: impl Iterator<Item = &'a SentMessage>) {
         for (place, sent) in sent.filter(|sent| sent.is_stub()).enumerate() {
             let from = layout.lane(sent.from);
-            let y = layout.rows[sent.sent].stubs + 10 + LINE * place as i32;
-            self.put(format_args!("<g><title>{}</title>", escape(&sent.text())));
+            let y = layout.rows[sent.sent].stubs + 10 + TEXT_LINE_HEIGHT * place as i32;
+            self.push_markup(format_args!("<g><title>{}</title>", escape(&sent.text())));
             if sent.is_reply_at_once() {
                 self.arrow("message", (from, y), (layout.lane(sent.to) + 7, y));
                 self.label("label end", (from - 10, y - 3), &label(sent, ""));
@@ -63,7 +63,7 @@ impl Svg {
                 let text = format!("{} to {}", label(sent, ""), sent.names[1]);
                 self.label(&format!("label faint{end}"), (from + 42 * side, y + 4), &text);
             }
-            self.put(format_args!("</g>"));
+            self.push_markup(format_args!("</g>"));
         }
     }
 }

@@ -1,27 +1,27 @@
 //! Draws a trace for the Explorer, which has little room. The lanes are narrow, and a step's changes are a
 //! line of text.
 
-use super::layout::LINE;
+use super::layout::TEXT_LINE_HEIGHT;
 use super::shapes::Svg;
 use crate::diagram::changes::{Change, Kind};
 use crate::diagram::sent_messages::SentMessage;
 use crate::diagram::text::{escape, shortened, wrap};
-use crate::diagram::trace_steps::{TakenBy, TraceSteps, by_receivers};
+use crate::diagram::trace_steps::{StepSource, TraceSteps, describe_grouped_messages};
 use katakv_core::NodeId;
 use katakv_model_actors::words::records::without_ids;
 use katakv_model_actors::{CLIENT, SECOND_CLIENT};
 use std::ops::Range;
 
 /// The minimum width of a step's text, in pixels.
-const TEXT_MIN: i32 = 220;
+const TEXT_WIDTH_MIN: i32 = 220;
 /// The width of the column of step numbers, and the distance between two lanes, in pixels.
-const NUMBERS: i32 = 28;
-const LANE: i32 = 28;
+const NUMBER_COLUMN_WIDTH: i32 = 28;
+const LANE_SPACING: i32 = 28;
 /// The width of a letter in wide fonts.
-const LETTER: i32 = 7;
+const LETTER_WIDTH: i32 = 7;
 /// The minimum width of the link to a message in flight, in characters.
 const LINK_LETTERS: usize = 26;
-const HEADS: i32 = 18;
+const HEAD_HEIGHT: i32 = 18;
 
 /// The reader's view of a path: the selected step, the steps that can follow, and the available width.
 pub(crate) struct Viewport<'a> {
@@ -47,7 +47,7 @@ impl Viewport<'_> {
 
     /// The index in `next` of the step that delivers `sent`, if that is in flight. Only the latest of several
     /// equal messages counts, because an earlier one may have been lost.
-    fn choice(&self, trace_steps: &TraceSteps, sent: &SentMessage) -> Option<usize> {
+    fn delivery_index(&self, trace_steps: &TraceSteps, sent: &SentMessage) -> Option<usize> {
         let is_open =
             |it: &SentMessage| it.sent <= self.now && it.delivered.iter().all(|step| *step > self.now);
         let delivery = is_open(sent).then(|| sent.delivery())?;
@@ -78,12 +78,12 @@ impl Lanes {
 
     fn x(&self, node: NodeId) -> i32 {
         let place = self.0.iter().position(|lane| *lane == node).unwrap_or_default();
-        NUMBERS + LANE / 2 + LANE * place as i32
+        NUMBER_COLUMN_WIDTH + LANE_SPACING / 2 + LANE_SPACING * place as i32
     }
 
     /// The x coordinate at which the lanes end and the text of a step begins.
     fn end(&self) -> i32 {
-        NUMBERS + LANE * self.0.len() as i32 + 6
+        NUMBER_COLUMN_WIDTH + LANE_SPACING * self.0.len() as i32 + 6
     }
 }
 
@@ -122,10 +122,13 @@ fn lines(
             .filter(|sent| sent.sent == number)
     };
     let mut notes = Vec::from_iter(step.changes.iter().filter_map(change));
-    let settled = sent().filter(|sent| !sent.is_at_once() && viewport.choice(trace_steps, sent).is_none());
-    notes.extend(by_receivers(settled, |sent| sent.label_with(", not delivered")));
+    let settled = sent()
+        .filter(|sent| !sent.is_delivered_at_once() && viewport.delivery_index(trace_steps, sent).is_none());
+    notes.extend(describe_grouped_messages(settled, |sent| {
+        sent.label_with_fate(", not delivered")
+    }));
     // The replies of a foreign program are among the values of its step.
-    let replies = sent().filter(|sent| sent.is_reply_at_once() && trace_steps.taken_by != TakenBy::Opaque);
+    let replies = sent().filter(|sent| sent.is_reply_at_once() && trace_steps.taken_by != StepSource::Opaque);
     let class = if step.has(Kind::Fault) {
         "fault"
     } else {
@@ -133,7 +136,10 @@ fn lines(
     };
     let mut lines = wrapped(&[
         (class, step.description.clone()),
-        ("reply", by_receivers(replies, SentMessage::content).join(" · ")),
+        (
+            "reply",
+            describe_grouped_messages(replies, SentMessage::content).join(" · "),
+        ),
         ("notes", notes.join(" · ")),
         ("value", step.annotations.values.join(" · ")),
         ("role", step.annotations.marks.join(" ")),
@@ -147,7 +153,7 @@ fn lines(
         );
         Some(format!(
             "<tspan data-choice=\"{}\">{}</tspan>",
-            viewport.choice(trace_steps, sent)?,
+            viewport.delivery_index(trace_steps, sent)?,
             escape(&words)
         ))
     }));
@@ -168,15 +174,15 @@ pub(crate) fn compact(trace_steps: &TraceSteps, viewport: &Viewport<'_>) -> [Str
 /// the picture.
 pub(crate) fn excerpt(trace_steps: &TraceSteps, viewport: &Viewport<'_>, rows: Range<usize>) -> [String; 2] {
     let lanes = Lanes::of(trace_steps);
-    let width = viewport.width.max(lanes.end() + TEXT_MIN);
-    let letters = ((width - lanes.end() - 12) / LETTER) as usize;
+    let width = viewport.width.max(lanes.end() + TEXT_WIDTH_MIN);
+    let letters = ((width - lanes.end() - 12) / LETTER_WIDTH) as usize;
     let texts = Vec::from_iter(
         rows.clone()
             .map(|number| lines(trace_steps, number, viewport, letters)),
     );
     let mut tops = vec![0; rows.start + 1];
     for text in &texts {
-        tops.push(tops[tops.len() - 1] + LINE * text.len() as i32 + 4);
+        tops.push(tops[tops.len() - 1] + TEXT_LINE_HEIGHT * text.len() as i32 + 4);
     }
     let bottom = tops[rows.end];
     tops.resize(trace_steps.steps.len() + 1, bottom);
@@ -202,9 +208,9 @@ pub(crate) fn excerpt(trace_steps: &TraceSteps, viewport: &Viewport<'_>, rows: R
     svg.messages(trace_steps, &lanes, &tops, viewport, &rows);
     for ((number, step), text) in steps().zip(&texts) {
         let y = tops[number] + 14;
-        svg.label("number end", (NUMBERS - 4, y), &number.to_string());
+        svg.label("number end", (NUMBER_COLUMN_WIDTH - 4, y), &number.to_string());
         match step.node.map(|node| lanes.x(node)) {
-            Some(x) if step.changes.iter().any(Change::is_crash) => svg.put(format_args!(
+            Some(x) if step.changes.iter().any(Change::is_crash) => svg.push_markup(format_args!(
                 "<path class=\"crash\" d=\"M{x} {y}m4 -14l-11 12h6l-3 10l11 -13h-6z\"/>"
             )),
             Some(x) => svg.dot("here", (x, y - 4)),
@@ -212,11 +218,16 @@ pub(crate) fn excerpt(trace_steps: &TraceSteps, viewport: &Viewport<'_>, rows: R
         }
         for (line, (class, words)) in (0..).zip(text) {
             let x = lanes.end();
-            let y = y + LINE * line;
+            let y = y + TEXT_LINE_HEIGHT * line;
             if *class == "wrong" {
-                svg.rect("class=\"wrong\"", (x - 3, y - 12), width - x - 2, LINE);
+                svg.rect(
+                    "class=\"wrong\"",
+                    (x - 3, y - 12),
+                    width - x - 2,
+                    TEXT_LINE_HEIGHT,
+                );
             }
-            svg.put(format_args!(
+            svg.push_markup(format_args!(
                 "<text class=\"{class}\" x=\"{x}\" y=\"{y}\">{words}</text>"
             ));
         }
@@ -227,7 +238,7 @@ pub(crate) fn excerpt(trace_steps: &TraceSteps, viewport: &Viewport<'_>, rows: R
     let later = tops[viewport.now + 1];
     svg.rect("class=\"later\"", (0, later), width, bottom - later);
     let mut heads = Svg::default();
-    heads.begin(width, HEADS, "aria-hidden=\"true\"");
+    heads.begin(width, HEAD_HEIGHT, "aria-hidden=\"true\"");
     let mut members = trace_steps.members.iter();
     for lane in &lanes.0 {
         let (shift, name) = match *lane {
@@ -235,7 +246,7 @@ pub(crate) fn excerpt(trace_steps: &TraceSteps, viewport: &Viewport<'_>, rows: R
             SECOND_CLIENT => (0, "c2".to_owned()),
             _ => (0, String::from_iter(members.next().map(NodeId::to_string))),
         };
-        heads.label("role middle", (lanes.x(*lane) - shift, HEADS - 4), &name);
+        heads.label("role middle", (lanes.x(*lane) - shift, HEAD_HEIGHT - 4), &name);
     }
     [svg.finish(), heads.finish()]
 }
@@ -260,15 +271,15 @@ impl Svg {
             let side = (to - from).signum();
             let leaves = tops[sent.sent] + if sent.is_reply_at_once() { 22 } else { 10 };
             let leaves = if rows.contains(&sent.sent) { leaves } else { 0 };
-            let choice = viewport.choice(trace_steps, sent);
+            let choice = viewport.delivery_index(trace_steps, sent);
             let link = String::from_iter(choice.map(|choice| format!(" data-choice=\"{choice}\"")));
-            self.put(format_args!(
+            self.push_markup(format_args!(
                 "<g class=\"{}\"{link}><title>{}</title>",
                 sent.mark,
                 escape(&without_ids(&sent.text()))
             ));
             for delivered in &sent.delivered {
-                let arrives = if sent.is_at_once() {
+                let arrives = if sent.is_delivered_at_once() {
                     leaves
                 } else {
                     tops[*delivered] + 10
@@ -283,7 +294,7 @@ impl Svg {
                     self.dot("flying", end);
                 }
             }
-            self.put(format_args!("</g>"));
+            self.push_markup(format_args!("</g>"));
         }
     }
 }

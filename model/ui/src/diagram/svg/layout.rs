@@ -4,24 +4,24 @@
 use super::legend;
 use crate::diagram::changes::Change;
 use crate::diagram::text::{shortened, wrap};
-use crate::diagram::trace_steps::{Annotations, DrawnStep, TakenBy, TraceSteps};
+use crate::diagram::trace_steps::{Annotations, DrawnStep, StepSource, TraceSteps};
 use katakv_core::NodeId;
 use katakv_model_actors::CLIENT;
 
 /// The distance from the edge to the drawing.
 pub(super) const MARGIN: i32 = 16;
 /// Room for the number of a step.
-const NUMBERS: i32 = 30;
+const NUMBER_COLUMN_WIDTH: i32 = 30;
 /// Room for the clients' lane.
-const CLIENT_LANE: i32 = 120;
+const CLIENT_LANE_WIDTH: i32 = 120;
 /// Room for a replica with its disk.
 pub(super) const REPLICA_WIDTH: i32 = 226;
 /// The distances from a replica's lane to its changes in memory, to its disk, and to the changes on the disk.
-pub(super) const TO_MEMORY: i32 = 14;
-pub(super) const TO_DISK: i32 = 102;
-pub(super) const TO_DISK_LABELS: i32 = 114;
+pub(super) const MEMORY_OFFSET: i32 = 14;
+pub(super) const DISK_OFFSET: i32 = 102;
+pub(super) const DISK_LABEL_OFFSET: i32 = 114;
 /// The width of the steps' descriptions: in pixels, and in characters per line.
-const DESCRIPTIONS: i32 = 344;
+const DESCRIPTION_WIDTH: i32 = 344;
 const DESCRIPTION_LETTERS: usize = 50;
 /// The most characters in a line of a change in memory, in a line of a change on the disk, and in a whole
 /// change. A change may contain a long value from a real node.
@@ -29,10 +29,10 @@ const MEMORY_LETTERS: usize = 13;
 const DISK_LETTERS: usize = 15;
 const CHANGE_LETTERS: usize = 160;
 /// The height of a line of text.
-pub(super) const LINE: i32 = 16;
+pub(super) const TEXT_LINE_HEIGHT: i32 = 16;
 const LETTER_WIDTH_TENTHS: i32 = 68;
 /// After how many rows the names of the lanes are repeated.
-const HEADS_EVERY: usize = 15;
+const ROWS_PER_HEAD: usize = 15;
 pub(super) const HEAD_HEIGHT: i32 = 30;
 
 /// The row of a step.
@@ -71,19 +71,23 @@ pub(super) struct Layout {
 
 impl Layout {
     pub(super) fn of(trace_steps: &TraceSteps) -> Layout {
-        let clients = if trace_steps.has_client { CLIENT_LANE } else { 0 };
-        let first_lane = MARGIN + NUMBERS + clients + 14;
+        let clients = if trace_steps.has_client {
+            CLIENT_LANE_WIDTH
+        } else {
+            0
+        };
+        let first_lane = MARGIN + NUMBER_COLUMN_WIDTH + clients + 14;
         let replicas = trace_steps.members.len() as i32;
-        let width = first_lane + REPLICA_WIDTH * replicas + DESCRIPTIONS + MARGIN;
+        let width = first_lane + REPLICA_WIDTH * replicas + DESCRIPTION_WIDTH + MARGIN;
         let letters = ((width - 2 * MARGIN) * 10 / LETTER_WIDTH_TENTHS) as usize;
         let title = wrap(&trace_steps.title, letters * 2 / 3);
         let about = wrap(&trace_steps.about, letters);
-        let legend = MARGIN + 24 * title.len() as i32 + LINE * about.len() as i32 + 4;
+        let legend = MARGIN + 24 * title.len() as i32 + TEXT_LINE_HEIGHT * about.len() as i32 + 4;
         let mut top = legend + legend::HEIGHT + 10 + HEAD_HEIGHT;
         let mut rows = Vec::new();
         for (number, step) in trace_steps.steps.iter().enumerate() {
-            let are_many_left = trace_steps.steps.len() - number > HEADS_EVERY / 2;
-            let has_heads = number > 0 && number.is_multiple_of(HEADS_EVERY) && are_many_left;
+            let are_many_left = trace_steps.steps.len() - number > ROWS_PER_HEAD / 2;
+            let has_heads = number > 0 && number.is_multiple_of(ROWS_PER_HEAD) && are_many_left;
             top += if has_heads { HEAD_HEIGHT } else { 0 };
             let Annotations {
                 mistakes,
@@ -122,21 +126,21 @@ impl Layout {
     /// The x coordinate of the lane of a replica, or of the clients.
     pub(super) fn lane(&self, node: NodeId) -> i32 {
         match node {
-            CLIENT => MARGIN + NUMBERS + CLIENT_LANE / 2,
+            CLIENT => MARGIN + NUMBER_COLUMN_WIDTH + CLIENT_LANE_WIDTH / 2,
             // The clients' id follows those of the initial members, so later replicas move one lane left.
             NodeId(id) => self.first_lane + REPLICA_WIDTH * (i32::from(id) - i32::from(node > CLIENT)),
         }
     }
 
     /// The x coordinate at which the descriptions begin.
-    pub(super) fn descriptions(&self) -> i32 {
+    pub(super) fn descriptions_x(&self) -> i32 {
         self.first_lane + REPLICA_WIDTH * self.replicas - 4
     }
 }
 
 /// The height of a box below a row, with the room around it.
 pub(super) fn box_height(lines: &[String]) -> i32 {
-    LINE * lines.len() as i32 + 24
+    TEXT_LINE_HEIGHT * lines.len() as i32 + 24
 }
 
 fn row(trace_steps: &TraceSteps, number: usize, step: &DrawnStep, top: i32) -> Row {
@@ -153,7 +157,7 @@ fn row(trace_steps: &TraceSteps, number: usize, step: &DrawnStep, top: i32) -> R
     // Start the changes lower if an arrow comes from the right, because its label is in their way.
     let changes = match arrival {
         Some(sent) if is_rightwards(sent.from, sent.to) => arrives - 5,
-        Some(_) => arrives + LINE,
+        Some(_) => arrives + TEXT_LINE_HEIGHT,
         None => top + 5,
     };
     let lines = |on_disk| {
@@ -168,17 +172,17 @@ fn row(trace_steps: &TraceSteps, number: usize, step: &DrawnStep, top: i32) -> R
         (None, _) => arrives,
         // An opaque step has no change in memory that would separate the label of a reply from that of the
         // arrival, so leave more room.
-        (Some(_), TakenBy::Opaque) => arrives + LINE + 2,
+        (Some(_), StepSource::Opaque) => arrives + TEXT_LINE_HEIGHT + 2,
         (Some(_), _) => arrives + 10,
     };
-    let stubs = below_arrival.max(changes + LINE * lines);
+    let stubs = below_arrival.max(changes + TEXT_LINE_HEIGHT * lines);
     let is_stub_here = trace_steps
         .sent_messages
         .iter()
         .filter(|sent| sent.sent == number && sent.is_stub());
     // Arrows leave below the stubs, so that they cross no label.
-    let leaves = stubs + LINE * is_stub_here.count() as i32 + 4;
-    let text = LINE * (description.len() + sends.len()) as i32 + 8;
+    let leaves = stubs + TEXT_LINE_HEIGHT * is_stub_here.count() as i32 + 4;
+    let text = TEXT_LINE_HEIGHT * (description.len() + sends.len()) as i32 + 8;
     Row {
         top,
         height: text.max(leaves + 4 - top),

@@ -14,7 +14,7 @@ use super::text::escape;
 use super::trace_steps::{BandRole, TraceSteps};
 pub(crate) use compact::{Viewport, compact, excerpt};
 use katakv_model_actors::CLIENT;
-use layout::{HEAD_HEIGHT, LINE, Layout, MARGIN, REPLICA_WIDTH, TO_DISK, TO_MEMORY};
+use layout::{DISK_OFFSET, HEAD_HEIGHT, Layout, MARGIN, MEMORY_OFFSET, REPLICA_WIDTH, TEXT_LINE_HEIGHT};
 pub use shapes::{Point, Svg};
 
 /// Draws the picture as one SVG file that loads nothing else.
@@ -22,7 +22,7 @@ pub fn picture(trace_steps: &TraceSteps) -> String {
     let layout = Layout::of(trace_steps);
     let mut svg = Svg::file(layout.width, layout.height, &trace_steps.title);
     let y = svg.lines("title", (MARGIN, MARGIN + 16), 24, &layout.title);
-    svg.lines("about", (MARGIN, y - 4), LINE, &layout.about);
+    svg.lines("about", (MARGIN, y - 4), TEXT_LINE_HEIGHT, &layout.about);
     svg.legend(&layout, trace_steps.taken_by);
     for (number, row) in layout.rows.iter().enumerate() {
         let attributes = format!("class=\"row\" id=\"row-{number}\" data-step=\"{number}\"");
@@ -91,7 +91,7 @@ impl Svg {
         let mut svg = Svg::default();
         let label = format!("role=\"img\" aria-label=\"{}\"", escape(title));
         svg.begin(width, height, &label);
-        svg.put(format_args!("<style>{}</style>", include_str!("../picture.css")));
+        svg.push_markup(format_args!("<style>{}</style>", include_str!("../picture.css")));
         svg
     }
 
@@ -101,7 +101,7 @@ impl Svg {
     }
 
     fn begin(&mut self, width: i32, height: i32, attributes: &str) {
-        self.put(format_args!(
+        self.push_markup(format_args!(
             "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {width} {height}\" width=\"{width}\" \
              height=\"{height}\" class=\"katakv\" {attributes}>\n\
              <rect class=\"ground\" width=\"{width}\" height=\"{height}\"/>"
@@ -110,7 +110,7 @@ impl Svg {
 
     /// Draws a frame around the steps that repeat, and an arrow from their end back to their beginning.
     fn cycle(&mut self, right: i32, top: i32, bottom: i32) {
-        self.put(format_args!(
+        self.push_markup(format_args!(
             "<g class=\"cycle\" style=\"fill:none;stroke:var(--bad)\"><path stroke-dasharray=\"5 4\" d=\"M22 {top}H{right}V{bottom}H22\"/>\
              <path stroke-width=\"2.5\" d=\"M22 {bottom}H8V{top}H22m-7 -5l7 5l-7 5\"/></g>"
         ));
@@ -122,10 +122,10 @@ impl Svg {
         for (lane, node) in trace_steps.lanes().zip(&trace_steps.members) {
             let x = layout.lane(lane);
             self.label("head", (x - 7, y), &node.to_string());
-            self.label("subhead", (x + TO_MEMORY + 6, y), "in memory");
-            let disk = x + TO_DISK;
+            self.label("subhead", (x + MEMORY_OFFSET + 6, y), "in memory");
+            let disk = x + DISK_OFFSET;
             let top = y - 8;
-            self.put(format_args!(
+            self.push_markup(format_args!(
                 "<path class=\"drum\" d=\"M{} {top}v8a5 2.2 0 0 0 10 0v-8\"/>\
                  <ellipse class=\"drum\" cx=\"{disk}\" cy=\"{top}\" rx=\"5\" ry=\"2.2\"/>",
                 disk - 5
@@ -143,7 +143,7 @@ impl Svg {
         for x in trace_steps.lanes().chain(clients).map(|node| layout.lane(node)) {
             self.line("lane", (x, top), (x, bottom));
         }
-        for x in trace_steps.lanes().map(|node| layout.lane(node) + TO_DISK) {
+        for x in trace_steps.lanes().map(|node| layout.lane(node) + DISK_OFFSET) {
             self.line("disk", (x, top), (x, bottom));
         }
     }

@@ -1,6 +1,9 @@
 //! The row of a step: its description, what it changed, and why properties are violated after it.
 
-use super::layout::{LINE, Layout, MARGIN, Row, TO_DISK, TO_DISK_LABELS, TO_MEMORY, box_height, label_lines};
+use super::layout::{
+    DISK_LABEL_OFFSET, DISK_OFFSET, Layout, MARGIN, MEMORY_OFFSET, Row, TEXT_LINE_HEIGHT, box_height,
+    label_lines,
+};
 use super::shapes::Svg;
 use crate::diagram::changes::{Change, Kind};
 use crate::diagram::text::escape;
@@ -9,11 +12,11 @@ use katakv_model_actors::CLIENT;
 
 impl Svg {
     pub(super) fn step(&mut self, layout: &Layout, number: usize, row: &Row, step: &DrawnStep) {
-        let x = layout.descriptions();
+        let x = layout.descriptions_x();
         let y = row.top + 15;
         self.label("number end", (MARGIN + 22, y), &number.to_string());
-        let y = self.lines("description", (x, y), LINE, &row.description);
-        self.lines("notes", (x, y), LINE, &row.sends);
+        let y = self.lines("description", (x, y), TEXT_LINE_HEIGHT, &row.description);
+        self.lines("notes", (x, y), TEXT_LINE_HEIGHT, &row.sends);
         if let Some(node) = step.node.filter(|node| *node != CLIENT) {
             self.dot("here", (layout.lane(node), row.arrives));
             self.changes(layout.lane(node), row.changes, &step.changes);
@@ -28,7 +31,12 @@ impl Svg {
                 width,
                 height - 8,
             );
-            self.lines(class, (MARGIN + 8, top + LINE + 3), LINE, lines);
+            self.lines(
+                class,
+                (MARGIN + 8, top + TEXT_LINE_HEIGHT + 3),
+                TEXT_LINE_HEIGHT,
+                lines,
+            );
             top += height;
         }
     }
@@ -37,9 +45,9 @@ impl Svg {
         let mut in_memory = top + 7;
         let mut on_disk = top + 7;
         for change in changes {
-            self.put(format_args!("<g><title>{}</title>", escape(&change.text())));
+            self.push_markup(format_args!("<g><title>{}</title>", escape(&change.text())));
             if change.kind.is_on_disk() {
-                let sign = (lane + TO_DISK, on_disk);
+                let sign = (lane + DISK_OFFSET, on_disk);
                 let class = match change.kind {
                     Kind::Appended => {
                         self.dot("appended", sign);
@@ -56,8 +64,8 @@ impl Svg {
                 };
                 on_disk = self.lines(
                     class,
-                    (lane + TO_DISK_LABELS, on_disk + 4),
-                    LINE,
+                    (lane + DISK_LABEL_OFFSET, on_disk + 4),
+                    TEXT_LINE_HEIGHT,
                     &label_lines(change),
                 ) - 4;
             } else {
@@ -68,12 +76,12 @@ impl Svg {
                 };
                 in_memory = self.lines(
                     class,
-                    (lane + TO_MEMORY, in_memory + 4),
-                    LINE,
+                    (lane + MEMORY_OFFSET, in_memory + 4),
+                    TEXT_LINE_HEIGHT,
                     &label_lines(change),
                 ) - 4;
             }
-            self.put(format_args!("</g>"));
+            self.push_markup(format_args!("</g>"));
         }
     }
 }

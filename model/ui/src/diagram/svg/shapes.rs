@@ -13,7 +13,7 @@ pub struct Svg {
 pub type Point = (i32, i32);
 
 impl Svg {
-    pub(super) fn put(&mut self, markup: std::fmt::Arguments<'_>) {
+    pub(super) fn push_markup(&mut self, markup: std::fmt::Arguments<'_>) {
         // Writing to a string cannot fail.
         let _ = writeln!(self.markup, "{markup}");
     }
@@ -21,7 +21,7 @@ impl Svg {
     /// Draws a line of text.
     pub fn label(&mut self, class: &str, (x, y): Point, text: &str) {
         let text = escape(text);
-        self.put(format_args!(
+        self.push_markup(format_args!(
             "<text class=\"{class}\" x=\"{x}\" y=\"{y}\">{text}</text>"
         ));
     }
@@ -36,7 +36,7 @@ impl Svg {
 
     /// Draws a straight line.
     pub fn line(&mut self, class: &str, (x1, y1): Point, (x2, y2): Point) {
-        self.put(format_args!(
+        self.push_markup(format_args!(
             "<line class=\"{class}\" x1=\"{x1}\" y1=\"{y1}\" x2=\"{x2}\" y2=\"{y2}\"/>"
         ));
     }
@@ -57,13 +57,13 @@ impl Svg {
         let (x, y) = tip;
         let one = corner(1.0);
         let other = corner(-1.0);
-        self.put(format_args!(
+        self.push_markup(format_args!(
             "<polygon class=\"arrowhead\" points=\"{x},{y} {one} {other}\"/>"
         ));
     }
 
     pub(super) fn dot(&mut self, class: &str, (x, y): Point) {
-        self.put(format_args!(
+        self.push_markup(format_args!(
             "<circle class=\"{class}\" cx=\"{x}\" cy=\"{y}\" r=\"4\"/>"
         ));
     }
@@ -76,7 +76,7 @@ impl Svg {
 
     /// Draws a box with round corners. `attributes` are added without escaping.
     pub fn rect(&mut self, attributes: &str, (x, y): Point, width: i32, height: i32) {
-        self.put(format_args!(
+        self.push_markup(format_args!(
             "<rect {attributes} x=\"{x}\" y=\"{y}\" width=\"{width}\" height=\"{height}\" rx=\"5\"/>"
         ));
     }

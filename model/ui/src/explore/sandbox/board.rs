@@ -49,7 +49,7 @@ pub(super) fn frame(game: &Game, frame: &Frame) -> Value {
     };
     json!({
         "parts": stage::parts(game, &frame.current, step, &caption),
-        "commands": with_limit(commands, Some(frame.limit)),
+        "commands": commands_with_limit(commands, Some(frame.limit)),
         "extent": Extent { turns: frame.turns, steps: frame.steps },
     })
 }
@@ -86,7 +86,7 @@ fn caption(game: &Game, is_paused: bool) -> String {
 }
 
 /// The text of `commands`, with this limit for the last one.
-fn with_limit(commands: &[Command], limit: Option<u16>) -> String {
+fn commands_with_limit(commands: &[Command], limit: Option<u16>) -> String {
     let mut commands = commands.to_vec();
     if let Some(last) = commands.last_mut() {
         last.limit = limit;
@@ -112,8 +112,8 @@ fn markup(game: &Game, paused_at: Option<u16>, note: &str) -> String {
             )
         });
     let stepped = match paused_at {
-        Some(limit) => with_limit(&commands, Some(limit + 1)),
-        None => with_limit(&[&commands[..], &[Verb::Wait.into()]].concat(), Some(1)),
+        Some(limit) => commands_with_limit(&commands, Some(limit + 1)),
+        None => commands_with_limit(&[&commands[..], &[Verb::Wait.into()]].concat(), Some(1)),
     };
     let mutant = game.trace.mutant.as_deref().and_then(mutants::find);
     let bug = mutant.map(
@@ -130,7 +130,7 @@ fn markup(game: &Game, paused_at: Option<u16>, note: &str) -> String {
     format!(
         include_str!("board.html"),
         note = note,
-        resumed = with_limit(&commands, None),
+        resumed = commands_with_limit(&commands, None),
         stepped = stepped,
         bugs = bug_menu(mutant, game.cluster.additions.has_own_rules),
         bug = bug.unwrap_or_default(),
@@ -141,7 +141,7 @@ fn markup(game: &Game, paused_at: Option<u16>, note: &str) -> String {
         puts = puts,
         internals = internals,
         verdict = verdict(game),
-        key = figure::KEY,
+        key = figure::LEGEND,
         turns = history(game),
     )
 }
@@ -162,7 +162,7 @@ pub(super) fn findings(game: &Game) -> String {
             ["No step so far has violated a built-in safety property."],
         ),
     };
-    let terms = story::terms(&properties);
+    let terms = story::term_definitions(&properties);
     properties + &paragraphs("terms", terms.as_deref())
 }
 
@@ -207,7 +207,7 @@ fn history(game: &Game) -> String {
 }
 
 /// Whether a scope has a feature that the sandbox lacks.
-fn needs_more(scope: Scope) -> bool {
+fn has_unsupported_feature(scope: Scope) -> bool {
     let budgets = [
         scope.moves,
         scope.losses.0,
@@ -230,7 +230,7 @@ fn needs_more(scope: Scope) -> bool {
 fn bug_menu(chosen: Option<&Mutant>, has_own_rules: bool) -> String {
     static MENU: LazyLock<String> = LazyLock::new(|| {
         let option = |scope, name: Option<&str>| {
-            let address = escape(&Setting::of(scope, name).game(""));
+            let address = escape(&Setting::of(scope, name).game_url(""));
             format!(
                 "<option value=\"{address}\">{}</option>",
                 name.unwrap_or("No bug: switch one on …")
@@ -238,7 +238,7 @@ fn bug_menu(chosen: Option<&Mutant>, has_own_rules: bool) -> String {
         };
         let (own, plain): (Vec<_>, Vec<_>) = mutants::ALL
             .iter()
-            .partition(|it| scopes::find(it.scope).is_some_and(needs_more));
+            .partition(|it| scopes::find(it.scope).is_some_and(has_unsupported_feature));
         format!(
             "{}<optgroup label=\"In the sandbox\">{}</optgroup>\
              <optgroup label=\"In a new cluster with more features\">{}</optgroup>",

@@ -17,7 +17,7 @@ pub(super) fn markup(game: &Game, seen: usize, details: &[Detail]) -> String {
         current
             .ids()
             .into_iter()
-            .filter_map(|id| exchange(current, id))
+            .filter_map(|id| latest_exchange_notes(current, id))
             .flatten(),
     );
     if let Some(Action::Deliver {
@@ -58,7 +58,7 @@ pub(super) fn markup(game: &Game, seen: usize, details: &[Detail]) -> String {
 
 /// The notes for the client's latest request to a node, and for its answer. `None` if that answer came before
 /// the latest command.
-fn exchange(current: &GameState, id: NodeId) -> Option<Vec<Note>> {
+fn latest_exchange_notes(current: &GameState, id: NodeId) -> Option<Vec<Note>> {
     let latest = current.client.exchanges.iter().rfind(|it| it.node == id);
     let exchange = latest.filter(|it| it.is_new || matches!(it.answer, Answer::Awaited(_)))?;
     let asked = match &exchange.request {

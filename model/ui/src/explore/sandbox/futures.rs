@@ -30,7 +30,7 @@ fn mistakes(game: &Game) -> Option<Vec<Mistake>> {
     Some(Explainer::of(&path).ok()?.explain().ok()?.mistakes)
 }
 
-fn drawn(game: &Game, mistakes: &[Mistake]) -> TraceSteps {
+fn game_trace_steps(game: &Game, mistakes: &[Mistake]) -> TraceSteps {
     let mut explained = Explained::new(game.trace.clone().into(), game.states.clone());
     explained.values = game.notes();
     explained.mistakes = mistakes.to_vec();
@@ -66,7 +66,7 @@ pub(super) fn markup(futures: &Futures, width: i32) -> Result<String, String> {
         ));
     }
     let mistakes = mistakes(wrong).unwrap_or_default();
-    let drawings = [drawn(wrong, &mistakes), drawn(correct, &[])];
+    let drawings = [game_trace_steps(wrong, &mistakes), game_trace_steps(correct, &[])];
     let picture = |side: usize, rows: Range<usize>| {
         if rows.is_empty() {
             return paragraphs("remark", ["No step."]);
@@ -103,8 +103,8 @@ pub(super) fn markup(futures: &Futures, width: i32) -> Result<String, String> {
         let open = if sections.is_empty() { " open" } else { "" };
         sections += &format!(
             "<details{open}><summary>{title}</summary>{}</details>{}",
-            sides(|side| picture(side, steps[side].start.max(fork)..steps[side].end)),
-            sides(|side| paragraphs("answer", answers[side].iter().map(String::as_str))),
+            two_columns(|side| picture(side, steps[side].start.max(fork)..steps[side].end)),
+            two_columns(|side| paragraphs("answer", answers[side].iter().map(String::as_str))),
         );
     }
     let ending = |game: &Game, other| {
@@ -150,7 +150,7 @@ fn loses_leader_write(game: &Game) -> bool {
 }
 
 /// Renders two columns: `markup(0)` for the mutant, and `markup(1)` for the correct protocol.
-fn sides(markup: impl Fn(usize) -> String) -> String {
+fn two_columns(markup: impl Fn(usize) -> String) -> String {
     format!(
         "<div class=\"sides\"><div>{}</div><div>{}</div></div>",
         markup(0),

@@ -4,7 +4,7 @@
 
 use super::{board, figure};
 use crate::diagram::escape;
-use crate::diagram::figure::{Detail, KEY};
+use crate::diagram::figure::{Detail, LEGEND};
 use crate::explore::address::Setting;
 use katakv_model_actors::Scope;
 use katakv_model_search::play::{Command, Game};
@@ -58,12 +58,16 @@ static LESSONS: LazyLock<Vec<Lesson>> = LazyLock::new(|| {
 });
 
 impl Lesson {
-    fn is_wrong(&self, scene: usize) -> bool {
+    fn is_wrong_design(&self, scene: usize) -> bool {
         scene + 1 == self.scenes.len()
     }
 
     fn design(&self, scene: usize) -> &'static str {
-        if self.is_wrong(scene) { "wrong" } else { "correct" }
+        if self.is_wrong_design(scene) {
+            "wrong"
+        } else {
+            "correct"
+        }
     }
 
     fn positions(&self) -> impl Iterator<Item = Position> {
@@ -73,7 +77,7 @@ impl Lesson {
 
     /// The game after the first `count` sentences of a scene.
     fn game(&self, scene: usize, count: usize) -> Result<Game, String> {
-        let mutant = self.is_wrong(scene).then_some(self.mutant.as_str());
+        let mutant = self.is_wrong_design(scene).then_some(self.mutant.as_str());
         let earlier = self.scenes[..scene].iter().filter(|_| mutant.is_none());
         let mut commands = Vec::new();
         let mut pause = None;
@@ -88,12 +92,12 @@ impl Lesson {
             last.limit = pause.or(last.limit);
         }
         let start = Trace::new(&self.scope, mutant, Vec::new());
-        super::played(&start, &commands, &mut Deadline::new(Scope::BASE.stop))
+        super::replay_game(&start, &commands, &mut Deadline::new(Scope::BASE.stop))
     }
 
     /// The URL that opens `game` in the sandbox.
-    fn sandbox(&self, game: &Game) -> String {
-        Setting::of(&self.scope, game.trace.mutant.as_deref()).game(&Command::join(&game.commands()))
+    fn sandbox_url(&self, game: &Game) -> String {
+        Setting::of(&self.scope, game.trace.mutant.as_deref()).game_url(&Command::join(&game.commands()))
     }
 
     /// Renders one sentence with the picture of its `game`, whose first `seen` steps belong to earlier ones.
@@ -103,7 +107,7 @@ impl Lesson {
             |(scene, sentence)| format!("#/play?lesson={number}&amp;scene={scene}&amp;sentence={sentence}");
         let earlier = Vec::from_iter(self.positions().take_while(|it| *it < now));
         let (onward, label) = match self.positions().find(|it| *it > now) {
-            Some(next @ (scene, 0)) if self.is_wrong(scene) => (link(next), "A wrong design"),
+            Some(next @ (scene, 0)) if self.is_wrong_design(scene) => (link(next), "A wrong design"),
             Some(next) => (link(next), "Next"),
             None if number == LESSONS.len() => ("#/play".to_owned(), "The sandbox"),
             None => (format!("#/play?lesson={}", number + 1), "Next lesson"),
@@ -122,8 +126,8 @@ impl Lesson {
             draws = String::from_iter(self.draws.iter().map(|it| format!(" draws-{it:?}"))).to_lowercase(),
             number = number,
             question = scenarios::ALL[number - 1].question,
-            chapters = chapters(number),
-            sandbox = escape(&self.sandbox(game)),
+            chapters = lesson_links(number),
+            sandbox = escape(&self.sandbox_url(game)),
             progress = String::from_iter(progress),
             text = escape(&self.scenes[scene].sentences[sentence].text),
             backward = String::from_iter(earlier.last().map(|it| format!(" href=\"{}\"", link(*it)))),
@@ -133,7 +137,7 @@ impl Lesson {
             label = label,
             figure = figure::markup(game, seen, &self.draws),
             harm = board::harm(game),
-            key = KEY,
+            key = LEGEND,
             note = if self.draws.contains(&Detail::Timer) {
                 NO_DURATIONS
             } else {
@@ -144,7 +148,7 @@ impl Lesson {
 }
 
 /// Renders a link to each lesson.
-fn chapters(current: usize) -> String {
+fn lesson_links(current: usize) -> String {
     String::from_iter((1..).zip(&scenarios::ALL).map(|(number, scenario)| {
         format!(
             "<a href=\"#/play?lesson={number}\" title=\"{}\" aria-current=\"{}\">{number}</a>",
@@ -184,5 +188,5 @@ pub(in crate::explore) fn answer(number: usize, scene: usize) -> Result<Value, S
         let markup = lesson.slide(number, (scene, index), &game, seen);
         slides.push(json!({ "markup": markup, "shows": sentence.shows }));
     }
-    Ok(json!({ "slides": slides, "address": lesson.sandbox(&game) }))
+    Ok(json!({ "slides": slides, "address": lesson.sandbox_url(&game) }))
 }

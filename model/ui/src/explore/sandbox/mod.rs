@@ -30,7 +30,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 /// A search reports its progress after this many walks.
 const WALKS_PER_REPORT: u64 = 50;
 
-const OWN_ARE_IGNORED: &str =
+const OWN_PROPERTIES_NOTE: &str =
     "<p class=\"bug\">The sandbox does not evaluate your own properties and constraints.</p>";
 
 /// A request about a game.
@@ -61,10 +61,10 @@ enum Want {
 
 /// The `Cluster` of the latest game and the name of its mutant, kept only for speed. Each request replays its
 /// whole game, and finds all but the newest steps in this cluster's caches.
-static LATEST: Mutex<Option<(Arc<Cluster>, Option<String>)>> = Mutex::new(None);
+static LATEST_CLUSTER: Mutex<Option<(Arc<Cluster>, Option<String>)>> = Mutex::new(None);
 
-fn played(path: &Trace, commands: &[Command], deadline: &mut Deadline) -> Result<Game, String> {
-    let latest = || LATEST.lock().unwrap_or_else(PoisonError::into_inner);
+fn replay_game(path: &Trace, commands: &[Command], deadline: &mut Deadline) -> Result<Game, String> {
+    let latest = || LATEST_CLUSTER.lock().unwrap_or_else(PoisonError::into_inner);
     let fresh = play::cluster_for(path)?;
     let known = latest()
         .take()
@@ -89,11 +89,11 @@ impl Play {
         Ok(match self.want {
             Want::Board { shown } => {
                 let mut own = world.own.always.iter().chain(&world.own.only);
-                let note = own.next().map_or("", |_| OWN_ARE_IGNORED);
-                board::answer(&played(&start, &commands, deadline)?, shown, note)
+                let note = own.next().map_or("", |_| OWN_PROPERTIES_NOTE);
+                board::answer(&replay_game(&start, &commands, deadline)?, shown, note)
             }
             Want::Frame { step } => {
-                let game = played(&start, &commands, deadline)?;
+                let game = replay_game(&start, &commands, deadline)?;
                 let frame = game.frame_after(step).ok_or("the game has no such step")?;
                 // A game may deliver dead messages between the steps of its path.
                 let mut rest = start.steps.iter().peekable();
@@ -104,10 +104,10 @@ impl Play {
                 answer["pathSteps"] = json!(of_path.count());
                 answer
             }
-            Want::Trace => json!(played(&start, &commands, deadline)?.text(&[])?),
+            Want::Trace => json!(replay_game(&start, &commands, deadline)?.text(&[])?),
             Want::Steps => {
-                let trace = played(&start, &commands, deadline)?.trace;
-                json!(Setting::default().address_of(&trace.into(), world.language)?)
+                let trace = replay_game(&start, &commands, deadline)?.trace;
+                json!(Setting::default().trace_address(&trace.into(), world.language)?)
             }
             Want::Futures { width } => {
                 let futures = Futures::new(&start, deadline)?.after(&commands, deadline)?;

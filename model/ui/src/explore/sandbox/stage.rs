@@ -23,7 +23,7 @@ pub(super) fn parts(game: &Game, current: &GameState, step: Option<usize>, capti
     let mut parts = vec![format!(
         "<div class=\"ring of{}\" aria-hidden=\"true\">{}{}</div><p class=\"caption\">{caption}</p>",
         ids.len(),
-        ring(game, current),
+        render_network(game, current),
         messages(game, current, step),
     )];
     parts.extend(
@@ -54,24 +54,27 @@ pub(super) fn figure<'a>(game: &'a Game, current: &'a GameState) -> Figure<'a> {
 }
 
 /// The attribute that puts an element between two nodes.
-fn between(from: NodeId, to: NodeId) -> String {
+fn position_attribute(from: NodeId, to: NodeId) -> String {
     let [from, to] = [from, to].map(node_name);
     format!("style=\"--x0:var(--{from}x);--y0:var(--{from}y);--x1:var(--{to}x);--y1:var(--{to}y)\"")
 }
 
-fn ring(game: &Game, current: &GameState) -> String {
+fn render_network(game: &Game, current: &GameState) -> String {
     let ids = current.ids();
-    let mut markup = format!("<b class=\"disc user\" {}>client</b>", between(CLIENT, CLIENT));
+    let mut markup = format!(
+        "<b class=\"disc user\" {}>client</b>",
+        position_attribute(CLIENT, CLIENT)
+    );
     for (place, &id) in ids.iter().enumerate() {
         for &peer in &ids[..place] {
             let cut = if current.connects(id, peer) { "" } else { " cut" };
-            markup += &format!("<i class=\"wire{cut}\" {}></i>", between(id, peer));
+            markup += &format!("<i class=\"wire{cut}\" {}></i>", position_attribute(id, peer));
         }
         let epoch = current.state.replica(id).node().epoch();
         markup += &format!(
             "<b class=\"disc {}\" {}>{id}<small>{epoch}</small></b>",
             figure(game, current).class(id),
-            between(id, id)
+            position_attribute(id, id)
         );
     }
     markup
@@ -82,7 +85,7 @@ fn messages(game: &Game, current: &GameState, step: Option<usize>) -> String {
     let mark = |class: &str, from, to, label: &str| {
         format!(
             "<i class=\"packet {class}\" {}>{}</i>",
-            between(from, to),
+            position_attribute(from, to),
             escape(label)
         )
     };
