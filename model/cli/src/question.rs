@@ -20,10 +20,10 @@ pub struct QuestionError(String);
 
 /// A query for a state that a search should reach.
 pub struct Question {
-    asks: Asks,
+    asks: QuestionKind,
 }
 
-enum Asks {
+enum QuestionKind {
     Named(Goal),
     Expression { text: String, wanted: bool },
 }
@@ -34,7 +34,7 @@ impl Question {
         match Goal::asked(text).map_err(QuestionError)? {
             Goal::Flagged => Question::of_expression(text, true),
             named => Ok(Question {
-                asks: Asks::Named(named),
+                asks: QuestionKind::Named(named),
             }),
         }
     }
@@ -47,7 +47,7 @@ impl Question {
     fn of_expression(text: &str, wanted: bool) -> Result<Question, QuestionError> {
         Expression::new(text, &[], &Goal::names()).map_err(QuestionError)?;
         Ok(Question {
-            asks: Asks::Expression {
+            asks: QuestionKind::Expression {
                 text: text.to_owned(),
                 wanted,
             },
@@ -77,7 +77,7 @@ impl Question {
         count: usize,
         progress: impl FnMut(&Progress),
     ) -> Result<(Paths, Scope), QuestionError> {
-        if let Asks::Expression { text, wanted } = &self.asks {
+        if let QuestionKind::Expression { text, wanted } = &self.asks {
             // A search stops where an invariant is false. So to find where the expression is true, check its
             // negation as an invariant.
             let read = if *wanted { Cel::negation } else { Cel::condition };
@@ -87,8 +87,8 @@ impl Question {
         }
         let time = Duration::from_secs(cluster.scope.stop.seconds_max);
         let goal = match self.asks {
-            Asks::Named(goal) => goal,
-            Asks::Expression { .. } => Goal::Flagged,
+            QuestionKind::Named(goal) => goal,
+            QuestionKind::Expression { .. } => Goal::Flagged,
         };
         let cluster = goal.prepare(own.watch(cluster, Some(time)).map_err(QuestionError)?);
         let found = distinct::paths(&cluster, goal, count, progress);

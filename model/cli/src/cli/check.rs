@@ -74,13 +74,15 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
             outcomes.push(outcome);
         }
     }
-    let violations = Results::with_paths(&reports).into_iter().filter_map(|place| {
-        let report = &reports[place];
-        let chosen = &chosen[place];
-        let mut path = claimed(report)?;
-        keep_budgets(&mut path, chosen);
-        Some(path)
-    });
+    let violations = Results::indexes_with_paths(&reports)
+        .into_iter()
+        .filter_map(|place| {
+            let report = &reports[place];
+            let chosen = &chosen[place];
+            let mut path = claimed_counterexample(report)?;
+            keep_budgets(&mut path, chosen);
+            Some(path)
+        });
     let violations = violations.map(|claimed| args.then.show.explain(claimed));
     let violations = violations.collect::<Result<Vec<_>, _>>()?;
     let paths = args.then.show.explain_all(&mut outcomes)?;
@@ -151,13 +153,13 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     }
     junit::write(args.junit.as_deref(), "check", &results.cases())
         .map_err(|problem| error(FAILURE, problem))?;
-    let mut obligations = results.obligations();
+    let mut obligations = results.all_verdicts();
     let paths = violations
         .into_iter()
         .chain(paths)
         .chain(miss.map(|(_, path)| path));
-    args.then.with_first(paths, &constraints)?;
-    if let Some(code) = interrupt::code() {
+    args.then.output_first_path(paths, &constraints)?;
+    if let Some(code) = interrupt::exit_code_if_pressed() {
         return Ok(code);
     }
     if args.coverage {
@@ -168,7 +170,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
 }
 
 /// The counterexample of a scope. Recoverability is checked only where no safety property is violated.
-fn claimed(report: &ScopeReport) -> Option<Claimed> {
+fn claimed_counterexample(report: &ScopeReport) -> Option<Claimed> {
     let trace = report.path()?.clone();
     if report.recovery.is_some() && report.counterexample.is_some() {
         return Some(Claimed::new(
@@ -182,7 +184,7 @@ fn claimed(report: &ScopeReport) -> Option<Claimed> {
 /// Prints a violation while the search goes on with other properties. The path is printed as comments,
 /// because the lines of the table follow it, and the whole output must be a valid trace file. With `--json`,
 /// the text goes to stderr.
-fn print_early(args: &Args, violation: &Outcome) {
+fn print_early_violation(args: &Args, violation: &Outcome) {
     let path = violation
         .path
         .clone()
@@ -225,7 +227,7 @@ fn check_safety(
         // Each scope has to exercise the expressions by itself.
         let mut own = args.own.own(scopes).expect("they were read before");
         own.from = prefix.steps();
-        let on_violation = |violation: &Outcome| print_early(args, violation);
+        let on_violation = |violation: &Outcome| print_early_violation(args, violation);
         // Changing a scope's bounds clears its required witnesses. Restore them, because the verdict on a
         // guarantee asks which of them have occurred.
         let is_lifted = scope.shows.is_empty() && selection.guarantees.iter().any(|it| it.has(&scope));

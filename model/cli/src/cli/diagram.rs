@@ -1,6 +1,6 @@
 //! The `diagram` command, which draws a trace or writes it in another format.
 
-use super::output::{Output, Show, note_servers};
+use super::output::{Output, Show, warn_if_server_run};
 use super::scope_args::{Limits, With};
 use super::{USAGE, error};
 use katakv_model_process::terminal::say;
@@ -69,7 +69,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         args.show.explain(found.map_err(|problem| error(USAGE, problem))?)
     })?;
     args.output.write(&path)?;
-    note_servers(name);
+    warn_if_server_run(name);
     let steps = path.explained.claimed.trace.steps.len();
     say(format_args!("{}: {steps} steps", args.output.name));
     Ok(ExitCode::SUCCESS)

@@ -134,7 +134,7 @@ impl Args {
 pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     if args.scope_name().is_none() && args.mutant.is_none() && args.trace.is_none() {
         args.limits.limit_process();
-        interrupt::ends_with("the Explorer is stopped");
+        interrupt::exit_with_message("the Explorer is stopped");
         let server = Server {
             port: args.port,
             states_max: args.states,
@@ -146,8 +146,8 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         return Ok(ExitCode::SUCCESS);
     }
     let test = args.test()?;
-    let (path, mut about) = target(args, test)?;
-    interrupt::ends_with("the Explorer is stopped");
+    let (path, mut about) = opening_path(args, test)?;
+    interrupt::exit_with_message("the Explorer is stopped");
     let own = args.own.own(&[path.explainer.cluster().scope])?;
     let mut setting = Setting::new(&own);
     setting.test = test.map(|test| test.name.to_owned());
@@ -207,7 +207,7 @@ pub(super) fn serve(
 }
 
 /// Returns the path to the state on which the Explorer opens, and a sentence about that path.
-fn target(args: &Args, test: Option<&Test>) -> Result<(Path, String), ExitCode> {
+fn opening_path(args: &Args, test: Option<&Test>) -> Result<(Path, String), ExitCode> {
     if let Some(test) = test {
         args.limits.limit_process();
         let claimed = test.trace(&Cel(&[])).map_err(|problem| error(USAGE, problem))?;
@@ -222,15 +222,16 @@ fn target(args: &Args, test: Option<&Test>) -> Result<(Path, String), ExitCode> 
             let found = trace_source::with_claim(file, None, args.number);
             args.show.explain(found.map_err(|problem| error(USAGE, problem))?)
         })?;
-        super::output::note_servers(file);
+        super::output::warn_if_server_run(file);
         let steps = path.explained.claimed.trace.steps.len();
         return Ok((path, format!("It shows the end of a trace of {steps} steps.")));
     }
     let mutant = args.mutant.as_deref().map(super::mutant).transpose()?;
     let named = args.scope_name().or(mutant.map(|mutant| mutant.scope));
-    let scope = args.limits.on(args
-        .with
-        .scope(named.expect("without them the start page opens"))?);
+    let scope = args.limits.apply_to(
+        args.with
+            .scope(named.expect("without them the start page opens"))?,
+    );
     args.show.check(&[scope])?;
     let beginning = || {
         args.show

@@ -107,14 +107,14 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         None => (prefix.scope_name().expect("clap asks for --from"), &args.scope),
     };
     let chosen = args.with.scope_for(scope, |scope| prefix.as_searched(scope))?;
-    let scope = args.limits.on(prefix.scope(chosen)?);
+    let scope = args.limits.apply_to(prefix.scope(chosen)?);
     let question = Question::new(asked).map_err(|problem| error(USAGE, problem))?;
     if let Some(hint) = own_args::client_steps_hint(args.only.iter().chain([asked]), &[scope]) {
         note(format_args!("note: {hint}."));
     }
     args.then.show.check(&[scope])?;
     args.then.handle_interrupts();
-    let mut own = own_args::own(&[], &args.only, &[scope])?;
+    let mut own = own_args::compile_own_expressions(&[], &args.only, &[scope])?;
     own.from = prefix.steps();
     let trigger = prefix.mutant.map(Trigger::watch);
     let cluster = Cluster::new(scope, trigger.map_or(&Correct, |it| it.mutant.rules));
@@ -195,8 +195,8 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     } else {
         say(text.trim_end());
     }
-    args.then.with_all(paths, &own.constraints())?;
-    Ok(interrupt::code().unwrap_or(code.into()))
+    args.then.output_all_paths(paths, &own.constraints())?;
+    Ok(interrupt::exit_code_if_pressed().unwrap_or(code.into()))
 }
 
 /// Renders the paths, each below a title, so that the text is a valid trace file.

@@ -8,7 +8,7 @@ use std::process::ExitCode;
 const INTERRUPTED: u8 = 130;
 
 /// Makes Ctrl-C print `message` and end the process.
-pub(crate) fn ends_with(message: &'static str) {
+pub(crate) fn exit_with_message(message: &'static str) {
     // If no handler can be set, Ctrl-C ends the process without the message.
     let _ = ctrlc::set_handler(move || {
         note(format_args!("\n{message}"));
@@ -17,7 +17,7 @@ pub(crate) fn ends_with(message: &'static str) {
 }
 
 /// Makes Ctrl-C stop the search, so that the results so far are printed. A second Ctrl-C ends the process.
-pub(crate) fn ends_early() {
+pub(crate) fn stop_search_early() {
     let _ = ctrlc::set_handler(|| {
         if interrupt::request() {
             std::process::exit(INTERRUPTED.into());
@@ -27,7 +27,7 @@ pub(crate) fn ends_early() {
 }
 
 /// The exit code after Ctrl-C, if it was pressed.
-pub(crate) fn code() -> Option<ExitCode> {
+pub(crate) fn exit_code_if_pressed() -> Option<ExitCode> {
     interrupt::requested().then(|| {
         note("interrupted: the results are incomplete");
         ExitCode::from(INTERRUPTED)

@@ -14,12 +14,12 @@ pub(crate) fn scopes() -> ExitCode {
     say("guarantees: `check`, `liveness`, `explore` and `replay` take them as --guarantee NAME\n");
     for guarantee in &katakv_model_actors::scopes::GUARANTEES {
         let scopes = format!("scopes: {}", joined(guarantee.scope_names(), ", "));
-        item(guarantee.name, &[guarantee.says, &scopes]);
+        print_item(guarantee.name, &[guarantee.says, &scopes]);
     }
     for set in ScopeSet::ALL {
         say(format_args!("{set}: {}\n", set.description()));
         for scope in scopes::all().into_iter().filter(|scope| scope.set == set) {
-            item(scope.name, &[scope.description, &scope.bounds()]);
+            print_item(scope.name, &[scope.description, &scope.bounds()]);
         }
     }
     ExitCode::SUCCESS
@@ -48,8 +48,8 @@ pub(crate) fn properties() -> ExitCode {
         let names: Vec<&str> = witnesses.map(|witness| witness.name).collect();
         let title = format!("{} ({})", property.name, property.source);
         match names.is_empty() {
-            true => item(&title, &[property.description]),
-            false => item(
+            true => print_item(&title, &[property.description]),
+            false => print_item(
                 &title,
                 &[property.description, &format!("witnesses: {}", names.join("; "))],
             ),
@@ -57,7 +57,7 @@ pub(crate) fn properties() -> ExitCode {
     }
     say("Liveness, which `katakv-model liveness` checks:\n");
     for property in &katakv_model_search::liveness::BUILT_IN {
-        item(
+        print_item(
             property.name,
             &[
                 property.description,
@@ -74,7 +74,7 @@ pub(crate) fn properties() -> ExitCode {
             "about {}, and required in the scope {}",
             scenario.guarantee, scenario.scope
         );
-        item(scenario.name, &[scenario.question, &required]);
+        print_item(scenario.name, &[scenario.question, &required]);
     }
     say("Mutants:\n");
     for mutant in mutants::ALL {
@@ -88,7 +88,7 @@ pub(crate) fn properties() -> ExitCode {
             Some(reason) => format!("none, because {reason}"),
             None => joined(guarantees::assignments(mutant).map(|it| it.guarantee), ", "),
         };
-        item(
+        print_item(
             &format!("{} ({})", mutant.name, mutant.source),
             &[mutant.description, &caught, &format!("guarantee: {guarantee}")],
         );
@@ -97,7 +97,7 @@ pub(crate) fn properties() -> ExitCode {
 }
 
 /// Prints a title, and indented paragraphs below it.
-fn item(title: &str, paragraphs: &[&str]) {
+fn print_item(title: &str, paragraphs: &[&str]) {
     say(title);
     for line in paragraphs.iter().flat_map(|text| wrap(text, 106)) {
         say(format_args!("    {line}"));

@@ -3,7 +3,7 @@
 use super::onward::Prefix;
 use super::output::Then;
 use super::scope_args::{Limits, With};
-use super::{USAGE, error, interrupt, no_such};
+use super::{USAGE, error, interrupt, report_unknown_name};
 use katakv_model_actors::scopes::{GUARANTEES, Guarantee, Selection};
 use katakv_model_process::terminal::{Progress, say};
 use katakv_model_search::check::{Verdict, exit_code};
@@ -71,7 +71,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     known.extend(GUARANTEES.iter().map(|guarantee| guarantee.name));
     let find = |name: &str| {
         let name = Guarantee::named(name).map_or(name, |guarantee| guarantee.liveness);
-        BuiltIn::find(name).ok_or_else(|| no_such("liveness property", name, &known))
+        BuiltIn::find(name).ok_or_else(|| report_unknown_name("liveness property", name, &known))
     };
     let chosen = match args.guarantee {
         Some(guarantee) => vec![find(guarantee.liveness)?],
@@ -94,7 +94,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     }
     let originals = args
         .with
-        .on(Selection::of(originals), |scope| prefix.as_searched(scope))?
+        .apply_to(Selection::of(originals), |scope| prefix.as_searched(scope))?
         .announced();
     let trigger = prefix.mutant.map(Trigger::watch);
     let scopes: Vec<_> = Result::from_iter(originals.iter().map(|scope| prefix.scope(*scope)))?;
@@ -108,7 +108,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     let mut found = Vec::new();
     for ((property, scope), original) in properties.into_iter().zip(scopes).zip(&originals) {
         let outcome = property.property().check_with(
-            args.limits.on(scope),
+            args.limits.apply_to(scope),
             trigger.map(|it| it.mutant),
             &own,
             args.with.is_given(),
@@ -141,6 +141,6 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
             outcomes::conclusion(&found)
         )),
     }
-    args.then.with_first(paths, &own)?;
-    Ok(interrupt::code().unwrap_or(exit_code([worst])))
+    args.then.output_first_path(paths, &own)?;
+    Ok(interrupt::exit_code_if_pressed().unwrap_or(exit_code([worst])))
 }

@@ -89,7 +89,11 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         shard: args.shard,
         threads: args.threads.into(),
         mutant: trigger.map(|it| it.mutant),
-        own: Box::leak(Box::new(own_args::own(&args.always, &[], &[])?)),
+        own: Box::leak(Box::new(own_args::compile_own_expressions(
+            &args.always,
+            &[],
+            &[],
+        )?)),
     };
     let write_samples = |traces: &[Trace]| {
         let Some(file) = &args.samples else { return Ok(()) };
@@ -117,7 +121,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         (verdict, show::hunts_text(&hunts), show::hunts_json(&hunts))
     } else {
         let mut mixed = plan.run(show_progress).map_err(|problem| error(USAGE, problem))?;
-        name_own(&plan, &mut mixed)?;
+        name_violated_property(&plan, &mut mixed)?;
         write_samples(&mixed.samples)?;
         for finding in &mixed.findings {
             paths.push(args.then.show.explain(finding.claimed())?);
@@ -144,12 +148,12 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         true => say(format_args!("{json:#}")),
         false => say(text.trim_end()),
     }
-    args.then.with_first(paths, &own::NONE)?;
-    Ok(interrupt::code().unwrap_or(exit_code([verdict])))
+    args.then.output_first_path(paths, &own::NONE)?;
+    Ok(interrupt::exit_code_if_pressed().unwrap_or(exit_code([verdict])))
 }
 
 /// Names the user's own property that a finding violates, and shrinks its path and its bounds.
-fn name_own(plan: &Plan, mixed: &mut Mixed) -> Result<(), ExitCode> {
+fn name_violated_property(plan: &Plan, mixed: &mut Mixed) -> Result<(), ExitCode> {
     for finding in mixed
         .findings
         .iter_mut()

@@ -49,7 +49,7 @@ const GROUPS: [(&str, &[&str]); 4] = [
 ];
 
 /// The commands for those who change KataKV itself.
-const FOR_CONTRIBUTORS: [&str; 1] = ["golden"];
+const CONTRIBUTOR_COMMANDS: [&str; 1] = ["golden"];
 
 /// Checks KataKV's three guarantees in a model of its protocol.
 #[derive(Parser)]
@@ -122,7 +122,7 @@ enum Command {
 
 /// Runs the command that the process was started with.
 pub(crate) fn run() -> ExitCode {
-    let matches = help::with_groups(Args::command(), &GROUPS, &FOR_CONTRIBUTORS).get_matches();
+    let matches = help::with_groups(Args::command(), &GROUPS, &CONTRIBUTOR_COMMANDS).get_matches();
     let args = Args::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     let ended = match args.command {
         Command::Check(args) => check::run(&args),
@@ -145,11 +145,11 @@ pub(crate) fn run() -> ExitCode {
 
 fn mutant(name: &str) -> Result<&'static Mutant, ExitCode> {
     let known = || Vec::from_iter(katakv_model_mutants::ALL.iter().map(|mutant| mutant.name));
-    katakv_model_mutants::find(name).ok_or_else(|| no_such("mutant", name, &known()))
+    katakv_model_mutants::find(name).ok_or_else(|| report_unknown_name("mutant", name, &known()))
 }
 
 /// Reports an `unknown` name of a mutant or a property, and suggests one of the `known` names.
-fn no_such(what: &str, unknown: &str, known: &[&str]) -> ExitCode {
+fn report_unknown_name(what: &str, unknown: &str, known: &[&str]) -> ExitCode {
     error(
         USAGE,
         suggest::unknown(what, unknown, known, "`katakv-model properties`"),

@@ -4,7 +4,7 @@ mod harm;
 
 use super::output::Show;
 use super::scope_args::With;
-use super::{FAILURE, error, interrupt, no_such};
+use super::{FAILURE, error, interrupt, report_unknown_name};
 use katakv_model_actors::properties;
 use katakv_model_mutants as mutants;
 use katakv_model_mutants::Mutant;
@@ -73,7 +73,7 @@ pub(crate) struct Args {
 }
 
 /// The mutants that were asked for, each with the scope to search.
-fn chosen(args: &Args) -> Result<Vec<&'static Mutant>, ExitCode> {
+fn selected_mutants(args: &Args) -> Result<Vec<&'static Mutant>, ExitCode> {
     args.mutants
         .iter()
         .try_for_each(|name| super::mutant(name).map(drop))?;
@@ -95,19 +95,19 @@ fn chosen(args: &Args) -> Result<Vec<&'static Mutant>, ExitCode> {
 }
 
 pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
-    let mutants = chosen(args)?;
+    let mutants = selected_mutants(args)?;
     args.show.check(&[])?;
     if let Some(name) = &args.until {
-        return until(&mutants, name, &args.show);
+        return print_paths_to_violation(&mutants, name, &args.show);
     }
     if args.harm {
         return harm::run(&mutants, args.trace || !args.mutants.is_empty());
     }
-    interrupt::ends_early();
+    interrupt::stop_search_early();
     let results = search_mutants(&mutants);
     if args.refinement {
-        refinement(&results, args.trace);
-        return Ok(interrupt::code().unwrap_or(ExitCode::SUCCESS));
+        print_proof_departures(&results, args.trace);
+        return Ok(interrupt::exit_code_if_pressed().unwrap_or(ExitCode::SUCCESS));
     }
     let matrix = Matrix::of(&results);
     let mut parts = Vec::new();
@@ -129,14 +129,18 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     };
     let cases = Vec::from_iter(results.iter().zip(texts).map(case));
     junit::write(args.junit.as_deref(), "mutants", &cases).map_err(|problem| error(FAILURE, problem))?;
-    Ok(interrupt::code().unwrap_or_else(|| exit_code([Verdict::of(matrix.holds())])))
+    Ok(interrupt::exit_code_if_pressed().unwrap_or_else(|| exit_code([Verdict::of(matrix.holds())])))
 }
 
 /// Prints the shortest path on which each of the mutants violates the property called `name`.
-fn until(mutants: &[&'static Mutant], name: &str, show: &Show) -> Result<ExitCode, ExitCode> {
+fn print_paths_to_violation(
+    mutants: &[&'static Mutant],
+    name: &str,
+    show: &Show,
+) -> Result<ExitCode, ExitCode> {
     let Some(property) = properties::ALL.iter().find(|property| property.name == name) else {
         let known: Vec<&str> = properties::ALL.iter().map(|property| property.name).collect();
-        return Err(no_such("property", name, &known));
+        return Err(report_unknown_name("property", name, &known));
     };
     let mut all_found = true;
     for mutant in mutants {
@@ -156,7 +160,7 @@ fn until(mutants: &[&'static Mutant], name: &str, show: &Show) -> Result<ExitCod
 }
 
 /// Prints where each mutant first leaves the proved protocol.
-fn refinement(results: &[MutantResult], with_traces: bool) {
+fn print_proof_departures(results: &[MutantResult], with_traces: bool) {
     let mut caught = 0;
     let mut earlier = Vec::new();
     say(format_args!(

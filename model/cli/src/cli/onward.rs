@@ -67,15 +67,16 @@ impl Prefix {
 
     /// Returns `scope` with budgets that count from the end of the trace.
     pub(super) fn scope(&self, scope: Scope) -> Result<Scope, ExitCode> {
-        self.raised(scope).map_err(|problem| error(USAGE, problem))
+        self.with_raised_budgets(scope)
+            .map_err(|problem| error(USAGE, problem))
     }
 
     /// Like [`Prefix::scope`], but returns `scope` unchanged if it cannot follow the trace.
     pub(super) fn as_searched(&self, scope: Scope) -> Scope {
-        self.raised(scope).unwrap_or(scope)
+        self.with_raised_budgets(scope).unwrap_or(scope)
     }
 
-    fn raised(&self, scope: Scope) -> Result<Scope, String> {
+    fn with_raised_budgets(&self, scope: Scope) -> Result<Scope, String> {
         let Some(trace) = &self.trace else {
             return Ok(scope);
         };

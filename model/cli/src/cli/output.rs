@@ -23,7 +23,7 @@ pub(super) fn is_rereadable(name: &str) -> bool {
 
 /// Prints a note if the file `name` describes a run on whole servers, because the model can show only the
 /// beginning of that run.
-pub(super) fn note_servers(name: &str) {
+pub(super) fn warn_if_server_run(name: &str) {
     let mut setup = None;
     if is_rereadable(name) {
         let _ = read_visiting(name.as_ref(), &mut |json| {
@@ -120,15 +120,15 @@ impl Then {
     /// search.
     pub(super) fn handle_interrupts(&self) {
         if self.explore {
-            interrupt::ends_with("it is stopped");
+            interrupt::exit_with_message("it is stopped");
         } else {
-            interrupt::ends_early();
+            interrupt::stop_search_early();
         }
     }
 
     /// Writes all `paths` if `--output` is given. With `--explore`, then serves the first one until the
     /// process ends.
-    pub(super) fn with_all(&self, paths: Vec<Path>, own: &Own) -> Result<(), ExitCode> {
+    pub(super) fn output_all_paths(&self, paths: Vec<Path>, own: &Own) -> Result<(), ExitCode> {
         let Some(first) = paths.first() else {
             if self.explore || self.output.is_some() {
                 note("there is no path to write or to explore");
@@ -159,19 +159,20 @@ impl Then {
         )
     }
 
-    /// Like [`Then::with_all`], but only for the first of `paths`. `own` has the constraints of the search.
-    pub(super) fn with_first(
+    /// Like [`Then::output_all_paths`], but only for the first of `paths`. `own` has the constraints of the
+    /// search.
+    pub(super) fn output_first_path(
         &self,
         paths: impl IntoIterator<Item = Path>,
         own: &Own,
     ) -> Result<(), ExitCode> {
-        self.with_all(paths.into_iter().take(1).collect(), own)
+        self.output_all_paths(paths.into_iter().take(1).collect(), own)
     }
 }
 
-type Form = fn(&Path) -> Result<String, ReplayError>;
+type Renderer = fn(&Path) -> Result<String, ReplayError>;
 
-const FORMS: [(&str, Form); 5] = [
+const OUTPUT_FORMATS: [(&str, Renderer); 5] = [
     (".svg", |path| Ok(diagram::picture(&path.drawn()))),
     (".html", |path| Ok(diagram::page(&path.drawn()))),
     (".trace", |path| Ok(path.explained.text())),
@@ -187,12 +188,14 @@ const FORMS: [(&str, Form); 5] = [
 pub(super) struct Output {
     pub(super) name: String,
     ending: &'static str,
-    form: Form,
+    form: Renderer,
 }
 
 impl Output {
     pub(super) fn parse(name: &str) -> Result<Output, &'static str> {
-        let form = FORMS.into_iter().find(|(ending, _)| name.ends_with(ending));
+        let form = OUTPUT_FORMATS
+            .into_iter()
+            .find(|(ending, _)| name.ends_with(ending));
         let (ending, form) = form.ok_or("the name must end in .svg, .html, .trace, .json or .itf.json")?;
         let name = name.to_owned();
         Ok(Output { name, ending, form })

@@ -8,7 +8,11 @@ use katakv_model_search::own::{Language, Own};
 use std::process::ExitCode;
 
 /// Compiles the expressions of `--always` and `--only`, and checks them for `scopes`.
-pub(super) fn own(always: &[String], only: &[String], scopes: &[Scope]) -> Result<Own, ExitCode> {
+pub(super) fn compile_own_expressions(
+    always: &[String],
+    only: &[String],
+    scopes: &[Scope],
+) -> Result<Own, ExitCode> {
     let all = |texts: &[String]| {
         texts
             .iter()
@@ -58,7 +62,7 @@ pub(super) struct OwnArgs {
 
 impl OwnArgs {
     pub(super) fn own(&self, scopes: &[Scope]) -> Result<Own, ExitCode> {
-        own(&self.always, &self.only, scopes)
+        compile_own_expressions(&self.always, &self.only, scopes)
     }
 }
 

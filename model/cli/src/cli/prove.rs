@@ -31,7 +31,7 @@ pub(crate) struct Args {
     #[arg(long, value_name = "NAME", num_args = 0..=1)]
     wrong: Option<Option<String>>,
     /// Draw the counterexample, if there is one: .svg for the picture, .html for a page.
-    #[arg(long, short, value_name = "FILE", value_parser = file_name)]
+    #[arg(long, short, value_name = "FILE", value_parser = parse_picture_name)]
     output: Option<String>,
     /// Print the abstract protocol, and prove nothing.
     #[arg(long, exclusive = true)]
@@ -47,14 +47,14 @@ pub(crate) struct Args {
     json: bool,
 }
 
-fn file_name(name: &str) -> Result<String, &'static str> {
+fn parse_picture_name(name: &str) -> Result<String, &'static str> {
     let is_known = name.ends_with(".svg") || name.ends_with(".html");
     is_known
         .then(|| name.to_owned())
         .ok_or("the name must end in .svg or .html")
 }
 
-fn failed(problem: ProofError) -> ExitCode {
+fn report_proof_error(problem: ProofError) -> ExitCode {
     error(
         if matches!(problem, ProofError::NoZ3 | ProofError::Undecided(_)) {
             NOT_EXHAUSTED
@@ -76,12 +76,12 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
         return Ok(ExitCode::SUCCESS);
     }
     if let Some(name) = &args.wrong {
-        return refute(args, &chosen(args, name.as_deref())?);
+        return refute(args, &selected_wrong_protocols(args, name.as_deref())?);
     }
     let progress = ParallelProgress::new(proof::cases(), "actions");
     let proof = proof::prove(args.threads.into(), |begun| progress.show(begun));
     progress.clear();
-    let proof = proof.map_err(failed)?;
+    let proof = proof.map_err(report_proof_error)?;
     match args.json {
         true => say(format_args!(
             "{:#}",
@@ -96,7 +96,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
     }]))
 }
 
-fn chosen(args: &Args, name: Option<&str>) -> Result<Vec<WrongProtocol>, ExitCode> {
+fn selected_wrong_protocols(args: &Args, name: Option<&str>) -> Result<Vec<WrongProtocol>, ExitCode> {
     let all = proof::wrong_protocols();
     let names = Vec::from_iter(all.iter().map(|wrong| wrong.name));
     match name {
@@ -119,7 +119,7 @@ fn refute(args: &Args, chosen: &[WrongProtocol]) -> Result<ExitCode, ExitCode> {
     let mut results = Vec::new();
     let mut holds = true;
     for wrong in chosen {
-        let found = wrong.refute().map_err(failed)?;
+        let found = wrong.refute().map_err(report_proof_error)?;
         let WrongProtocol {
             name, action, lacks, ..
         } = wrong;

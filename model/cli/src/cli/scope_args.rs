@@ -20,7 +20,7 @@ impl With {
     }
 
     /// The name that `scope` has with these bounds, or its unchanged name if the bounds contradict the scope.
-    pub(super) fn name_of(&self, scope: &Scope) -> &'static str {
+    pub(super) fn name_with_bounds(&self, scope: &Scope) -> &'static str {
         scopes::with(*scope, &self.with.join(",")).map_or(scope.name, |changed| changed.name)
     }
 
@@ -35,10 +35,12 @@ impl With {
         as_searched: impl Fn(Scope) -> Scope,
     ) -> Result<Scope, ExitCode> {
         let scope = scopes::chosen(name_or_file, "").map_err(|problem| error(USAGE, problem))?;
-        Ok(self.on(Selection::of(vec![scope]), as_searched)?.announced()[0])
+        Ok(self
+            .apply_to(Selection::of(vec![scope]), as_searched)?
+            .announced()[0])
     }
 
-    pub(super) fn on(
+    pub(super) fn apply_to(
         &self,
         selection: Selection,
         as_searched: impl Fn(Scope) -> Scope,
@@ -66,7 +68,7 @@ impl Limits {
         self.seconds.into_iter().for_each(watchdog::limit_searches);
     }
 
-    pub(super) fn on(&self, scope: Scope) -> Scope {
+    pub(super) fn apply_to(&self, scope: Scope) -> Scope {
         self.limit_process();
         let mut stop = watchdog::within_free_memory(scope.stop);
         stop.memory_mib_max = self.memory_mib.unwrap_or(stop.memory_mib_max);
@@ -76,6 +78,6 @@ impl Limits {
     /// Runs `load`, which reads or searches for the trace called `name`. Ends the process if that exceeds a
     /// limit.
     pub(super) fn load<T>(&self, name: &str, load: impl FnOnce() -> T) -> T {
-        watchdog::within(self.on(Scope::BASE).stop, name, NOT_EXHAUSTED, load)
+        watchdog::within(self.apply_to(Scope::BASE).stop, name, NOT_EXHAUSTED, load)
     }
 }

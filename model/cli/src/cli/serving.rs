@@ -36,7 +36,7 @@ Exit codes:
 #[command(group = clap::ArgGroup::new("one").multiple(true).args(["model", "mutant"]))]
 pub(crate) struct Args {
     /// Search only this model.
-    #[arg(value_parser = subjects())]
+    #[arg(value_parser = subject_parser())]
     model: Option<Subject>,
     /// Search under these wrong rules, and print a counterexample.
     #[arg(long, value_name = "NAME")]
@@ -52,14 +52,14 @@ pub(crate) struct Args {
     port: u16,
 }
 
-fn subjects() -> impl TypedValueParser<Value = Subject> {
+fn subject_parser() -> impl TypedValueParser<Value = Subject> {
     let values = Subject::ALL.map(|it| PossibleValue::new(it.name()).help(it.description()));
     let named = |name: String| Subject::ALL.into_iter().find(|it| it.name() == name);
     PossibleValuesParser::new(values).map(move |name| named(name).expect("the name is listed"))
 }
 
 pub(crate) fn run(args: &Args) -> Result<ExitCode, ExitCode> {
-    interrupt::ends_with("stopped");
+    interrupt::exit_with_message("stopped");
     let mut subjects = args.model.map_or(Subject::ALL.to_vec(), |one| vec![one]);
     let mutant = args.mutant.as_deref();
     if let Some(name) = mutant {

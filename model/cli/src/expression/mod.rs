@@ -35,15 +35,15 @@ const DEPTH_MAX: u16 = 32;
 const DEPTH_ON_ANY_STACK: usize = 8;
 const LOOPS_MAX: usize = 6;
 const COMMAS_MAX: usize = 24;
-const LOOPS: [&str; 4] = [".all", ".exists", ".map", ".filter"];
+const LOOP_MACROS: [&str; 4] = [".all", ".exists", ".map", ".filter"];
 
-/// The number of slots in the [`RESULTS`] cache.
-const SLOTS: usize = 1 << 19;
+/// The number of slots in [`RESULT_CACHE`].
+const CACHE_SLOTS: usize = 1 << 19;
 
 /// A cache of evaluation results. Each slot holds a hash of an evaluation's inputs, with the result in the
 /// lowest bit. Hits are common, because most states differ only in fields that an expression does not read.
 /// All expressions share the cache, so its size is fixed.
-static RESULTS: [AtomicU64; SLOTS] = [const { AtomicU64::new(0) }; SLOTS];
+static RESULT_CACHE: [AtomicU64; CACHE_SLOTS] = [const { AtomicU64::new(0) }; CACHE_SLOTS];
 
 static NEXT_ID: AtomicU64 = AtomicU64::new(0);
 
@@ -64,11 +64,11 @@ impl Language for Cel<'_> {
     }
 
     fn value(&self, text: &str) -> Result<Shown, String> {
-        let expression = Expression::of_kind(text, self.0, &[], Kind::Any)?;
+        let expression = Expression::compile(text, self.0, &[], Kind::Any)?;
         Ok(Arc::new(move |moment| {
             // The expression may show a whole node, so compute every field.
             let value = expression.resolve(expression.values(moment, |_| true), moment.time)?;
-            Ok(why::written(&value))
+            Ok(why::literal_text(&value))
         }))
     }
 }
@@ -86,7 +86,7 @@ pub struct Expression {
     is_negated: bool,
     /// The text of each part that can be skipped, and whether an evaluation has reached it.
     probes: Vec<(String, AtomicBool)>,
-    /// A unique id, which is hashed into this expression's keys in the shared [`RESULTS`] cache.
+    /// A unique id, which is hashed into this expression's keys in the shared [`RESULT_CACHE`].
     id: u64,
 }
 
@@ -94,11 +94,11 @@ impl Expression {
     /// Parses `text`, and checks it for `scopes`, or for any scope if there is none. If `text` looks like a
     /// name instead of an expression, the error suggests one of `names`.
     pub fn new(text: &str, scopes: &[Scope], names: &[&str]) -> Result<Expression, String> {
-        Expression::of_kind(text, scopes, names, Kind::Condition)
+        Expression::compile(text, scopes, names, Kind::Condition)
     }
 
-    fn of_kind(text: &str, scopes: &[Scope], names: &[&str], kind: Kind) -> Result<Expression, String> {
-        if text.len() > BYTES_MAX || loops(text) > LOOPS_MAX || text.matches(',').count() > COMMAS_MAX {
+    fn compile(text: &str, scopes: &[Scope], names: &[&str], kind: Kind) -> Result<Expression, String> {
+        if text.len() > BYTES_MAX || count_loops(text) > LOOPS_MAX || text.matches(',').count() > COMMAS_MAX {
             return Err(format!(
                 "an expression has at most {BYTES_MAX} bytes, {LOOPS_MAX} loops and {COMMAS_MAX} commas"
             ));
@@ -154,7 +154,7 @@ impl Expression {
         })
     }
 
-    fn sees(&self, variable: &str) -> bool {
+    fn reads_variable(&self, variable: &str) -> bool {
         self.variables.iter().any(|name| name == variable)
     }
 
@@ -165,7 +165,7 @@ impl Expression {
         context.add_variable_from_value("last", value(serde_json::json!({"kind": "deliver"})));
         // Do not try expressions with `has`, which would observe the undefined fields, or with many loops,
         // which could take long.
-        let is_plain = !self.text.contains("has") && loops(&self.text) <= 2;
+        let is_plain = !self.text.contains("has") && count_loops(&self.text) <= 2;
         is_plain
             && on_large_stack(|| context.resolve(&self.parsed).ok()).flatten()
                 == Some(Value::Bool(!self.is_negated))
@@ -179,7 +179,7 @@ impl Expression {
     ///   `messages`, or if `sees_deliveries` is set.
     fn disable_reductions(&self, scope: &mut Scope, sees_deliveries: bool) {
         scope.symmetry &= !self.visibility.tells_apart && !self.sees_before();
-        if sees_deliveries || self.sees_before() || self.sees("messages") {
+        if sees_deliveries || self.sees_before() || self.reads_variable("messages") {
             // `scopes::with` adds both settings to the scope's name, so a trace replays with them. It also
             // clears `shows`, the situations that a search must reach, so restore that list.
             let bounds = "drop_dead_messages=false,skip_no_op_deliveries=false";
@@ -222,7 +222,7 @@ impl Expression {
     /// caches its result.
     fn cached(&self, seen: u64, evaluate: impl FnOnce() -> Result<bool, Trouble>) -> Result<bool, Trouble> {
         let seen = mix([seen, self.id]);
-        let slot = &RESULTS[seen as usize % SLOTS];
+        let slot = &RESULT_CACHE[seen as usize % CACHE_SLOTS];
         match slot.load(Relaxed) ^ seen {
             result @ (0 | 1) => Ok(result == 1),
             _ => evaluate().inspect(|is_true| slot.store(seen ^ u64::from(*is_true), Relaxed)),
@@ -240,7 +240,7 @@ impl Expression {
     /// Whether the expression may read `field`. A comparison of whole nodes needs every field only if it can
     /// involve `before`: two nodes of one state already differ in their ids, but a node and its earlier self
     /// may differ in any field.
-    fn mentions(&self, field: &str) -> bool {
+    fn may_read_field(&self, field: &str) -> bool {
         self.text.contains(field) || (self.visibility.compares_nodes && self.sees_before())
     }
 
@@ -294,37 +294,40 @@ impl Condition for Expression {
 
     fn is_true(&self, moment: &Moment<'_>) -> Result<bool, Trouble> {
         let is_true = self.cached(self.digest(moment), || {
-            let values = self.values(moment, |field| self.mentions(field));
+            let values = self.values(moment, |field| self.may_read_field(field));
             self.cached(digest(&values), || self.evaluate(values, moment.time))
         })?;
         Ok(is_true != self.is_negated)
     }
 
     fn why(&self, moment: &Moment<'_>) -> Option<String> {
-        let values = self.values(moment, |field| self.mentions(field));
-        on_large_stack(|| why::of(&self.parsed, &self.context(values)))?
+        let values = self.values(moment, |field| self.may_read_field(field));
+        on_large_stack(|| why::explain(&self.parsed, &self.context(values)))?
     }
 
     fn sees_of(&self, last: Option<&Action>) -> u64 {
-        if !self.sees("last") {
+        if !self.reads_variable("last") {
             return 0;
         }
         let whole = self
             .sees_whole_step
-            .then(|| (last.map(Action::node), variables::delivered(last)));
+            .then(|| (last.map(Action::node), variables::delivered_message(last)));
         digest(&(variables::step_kind(last), whole))
     }
 
     fn sees_before(&self) -> bool {
-        self.sees(variables::BEFORE)
+        self.reads_variable(variables::BEFORE)
     }
 
     fn fit(&self, scope: &mut Scope) {
-        self.disable_reductions(scope, self.sees("last"));
+        self.disable_reductions(scope, self.reads_variable("last"));
     }
 
     fn fit_as_invariant(&self, scope: &mut Scope) {
-        self.disable_reductions(scope, self.sees("last") && !self.holds_after_any_delivery());
+        self.disable_reductions(
+            scope,
+            self.reads_variable("last") && !self.holds_after_any_delivery(),
+        );
     }
 
     fn never_applied(&self) -> Option<&str> {
@@ -336,9 +339,9 @@ impl Condition for Expression {
     }
 }
 
-fn loops(text: &str) -> usize {
+fn count_loops(text: &str) -> usize {
     let dense: String = text.split_whitespace().collect();
-    LOOPS.iter().map(|word| dense.matches(word).count()).sum()
+    LOOP_MACROS.iter().map(|word| dense.matches(word).count()).sum()
 }
 
 /// Runs `work` on a large stack, and returns `None` if that fails. CEL needs much stack for each level of

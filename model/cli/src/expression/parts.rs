@@ -73,7 +73,7 @@ pub(super) fn add_probes(part: &mut IdedExpr, probes: &mut Vec<String>) -> usize
             entries.map(|part| (part, false)).collect()
         }
         Expr::Comprehension(each) => {
-            ask_first(HAS_TIME.to_owned(), &mut each.loop_cond);
+            guard_with_variable(HAS_TIME.to_owned(), &mut each.loop_cond);
             vec![(&mut each.iter_range, false), (&mut each.loop_step, false)]
         }
         Expr::Call(call) => {
@@ -96,14 +96,14 @@ pub(super) fn add_probes(part: &mut IdedExpr, probes: &mut Vec<String>) -> usize
         probes.extend(is_probed.then_some(text));
         depth = depth.max(add_probes(part, probes));
         if is_probed {
-            ask_first(format!("@{number}"), part);
+            guard_with_variable(format!("@{number}"), part);
         }
     }
     depth + 1
 }
 
 /// Turns `part` into `variable ? part : false`.
-fn ask_first(variable: String, part: &mut IdedExpr) {
+fn guard_with_variable(variable: String, part: &mut IdedExpr) {
     let args = [
         Expr::Ident(variable),
         mem::take(&mut part.expr),

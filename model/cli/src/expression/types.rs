@@ -6,7 +6,7 @@ use std::fmt;
 
 /// The error for an unknown `name` of the kind `what`. The message lists all `known` names, because a user of
 /// the Explorer has no `--help`.
-pub(super) fn unknown(what: &str, name: &str, known: &[&str]) -> String {
+pub(super) fn unknown_name_error(what: &str, name: &str, known: &[&str]) -> String {
     suggest::unknown_with(what, name, known, &format!("there are: {}", known.join(", ")))
 }
 
@@ -66,7 +66,7 @@ impl Type {
 
     pub(super) fn field(&self, name: &str) -> Result<Type, String> {
         match self {
-            Record(_, fields) => named("field", name, fields),
+            Record(_, fields) => lookup_type("field", name, fields),
             Map(_, value) => Ok((**value).clone()),
             other => Err(format!("{other} has no field {name:?}")),
         }
@@ -113,22 +113,22 @@ impl Type {
     }
 
     /// Fails if a comparison with `other` would have the same result in every state.
-    pub(super) fn can_equal(&self, other: &Type) -> Result<(), String> {
+    pub(super) fn check_comparable(&self, other: &Type) -> Result<(), String> {
         match (self, other) {
             (Word(what, words), Quoted(texts)) | (Quoted(texts), Word(what, words)) => {
                 let known = Vec::from_iter(words.iter().map(|word| (word.as_str(), Nothing)));
                 texts
                     .iter()
-                    .try_for_each(|text| named(what, text, &known).map(drop))
+                    .try_for_each(|text| lookup_type(what, text, &known).map(drop))
             }
             (Word(one, _), Word(other, _)) if one != other => {
                 Err(format!("no {one} is equal to any {other}"))
             }
-            (List(one, _), List(other, _)) => one.can_equal(other),
+            (List(one, _), List(other, _)) => one.check_comparable(other),
             (Tuple(one), Tuple(other)) if one.len() == other.len() => one
                 .iter()
                 .zip(other)
-                .try_for_each(|(one, other)| one.can_equal(other)),
+                .try_for_each(|(one, other)| one.check_comparable(other)),
             _ if self.or(other).is_ok() => Ok(()),
             (Word(..) | Quoted(_), Record("node", _)) | (Record("node", _), Word(..) | Quoted(_)) => {
                 Err("it compares a text with a whole node; did you mean its `.id`?".to_owned())
@@ -143,7 +143,7 @@ impl Type {
 
 /// Returns the type of the last item of `known` with this name, or an error that suggests what was probably
 /// meant.
-pub(super) fn named(what: &str, name: &str, known: &[(impl AsRef<str>, Type)]) -> Result<Type, String> {
+pub(super) fn lookup_type(what: &str, name: &str, known: &[(impl AsRef<str>, Type)]) -> Result<Type, String> {
     let names = known
         .iter()
         .map(|(name, _)| name.as_ref())
@@ -151,7 +151,7 @@ pub(super) fn named(what: &str, name: &str, known: &[(impl AsRef<str>, Type)]) -
     let found = known.iter().rfind(|(known, _)| known.as_ref() == name);
     found
         .map(|(_, found)| found.clone())
-        .ok_or_else(|| unknown(what, name, &Vec::from_iter(names)))
+        .ok_or_else(|| unknown_name_error(what, name, &Vec::from_iter(names)))
 }
 
 impl fmt::Display for Type {

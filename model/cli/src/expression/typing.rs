@@ -3,8 +3,8 @@
 
 use super::parts::text;
 use super::types::Type::{self, Bool, List, Map, Nothing, Number, Quoted, Record, Text, Tuple, Word};
-use super::types::{named, unknown};
-use super::variables::ID;
+use super::types::{lookup_type, unknown_name_error};
+use super::variables::NODE_ID_TYPE;
 use cel::common::ast::{
     CallExpr, ComprehensionExpr, EntryExpr, Expr, IdedExpr, LiteralValue, operators as op,
 };
@@ -36,12 +36,12 @@ pub(super) fn check(
     variables: Vec<(String, Type)>,
     kind: Kind,
 ) -> Result<Visibility, String> {
-    let mut typing = Typing {
+    let mut typing = TypeChecker {
         variables,
         visibility: Visibility::default(),
         wrong_part: None,
     };
-    match typing.of(expression) {
+    match typing.infer_type(expression) {
         Ok(found) if found == Bool || kind == Kind::Any => Ok(typing.visibility),
         Ok(other) => Err(format!(
             "`{}` is {other}, so it is neither true nor false",
@@ -51,7 +51,7 @@ pub(super) fn check(
     }
 }
 
-struct Typing {
+struct TypeChecker {
     /// The variables in scope. Loop variables come last.
     variables: Vec<(String, Type)>,
     visibility: Visibility,
@@ -59,12 +59,14 @@ struct Typing {
     wrong_part: Option<String>,
 }
 
-impl Typing {
-    fn of(&mut self, part: &IdedExpr) -> Result<Type, String> {
-        let found = self.of_any_size(&part.expr).and_then(|found| match found.size() {
-            ..=SIZE_MAX => Ok(found),
-            _ => Err(format!("it can grow to more than {SIZE_MAX} values")),
-        });
+impl TypeChecker {
+    fn infer_type(&mut self, part: &IdedExpr) -> Result<Type, String> {
+        let found = self
+            .infer_without_size_limit(&part.expr)
+            .and_then(|found| match found.size() {
+                ..=SIZE_MAX => Ok(found),
+                _ => Err(format!("it can grow to more than {SIZE_MAX} values")),
+            });
         if found.is_err()
             && self
                 .wrong_part
@@ -73,11 +75,11 @@ impl Typing {
         {
             self.wrong_part = Some(text(part));
         }
-        self.visibility.tells_apart |= matches!(found, Ok(Word(ID, _)));
+        self.visibility.tells_apart |= matches!(found, Ok(Word(NODE_ID_TYPE, _)));
         found
     }
 
-    fn of_any_size(&mut self, part: &Expr) -> Result<Type, String> {
+    fn infer_without_size_limit(&mut self, part: &Expr) -> Result<Type, String> {
         match part {
             Expr::Literal(LiteralValue::Boolean(_)) => Ok(Bool),
             Expr::Literal(LiteralValue::Int(_) | LiteralValue::UInt(_) | LiteralValue::Double(_)) => {
@@ -86,17 +88,17 @@ impl Typing {
             Expr::Literal(LiteralValue::String(text)) => Ok(Quoted(vec![text.inner().to_owned()])),
             Expr::Ident(name) => {
                 self.visibility.tells_apart |= name.ends_with(|letter: char| letter.is_ascii_digit());
-                named("variable", name, &self.variables)
+                lookup_type("variable", name, &self.variables)
             }
             Expr::Select(select) => self
-                .of(&select.operand)?
+                .infer_type(&select.operand)?
                 .field(&select.field)
                 .map(|field| if select.test { Bool } else { field }),
             Expr::List(list) => {
                 let items = list
                     .elements
                     .iter()
-                    .map(|item| self.of(item))
+                    .map(|item| self.infer_type(item))
                     .collect::<Result<Vec<_>, _>>()?;
                 let any = items.iter().try_fold(Nothing, |any, item| any.or(item));
                 Ok(any.map_or(Tuple(items), |any| any.list(list.elements.len())))
@@ -107,15 +109,15 @@ impl Typing {
                     EntryExpr::StructField(_) => None,
                 });
                 let keys = self
-                    .of_any(entries.clone().map(|entry| &entry.key))?
+                    .infer_common_type(entries.clone().map(|entry| &entry.key))?
                     .list(map.entries.len());
                 Ok(Map(
                     keys.into(),
-                    self.of_any(entries.map(|entry| &entry.value))?.into(),
+                    self.infer_common_type(entries.map(|entry| &entry.value))?.into(),
                 ))
             }
-            Expr::Comprehension(each) => self.of_loop(each),
-            Expr::Call(call) => self.of_call(call),
+            Expr::Comprehension(each) => self.infer_loop_type(each),
+            Expr::Call(call) => self.infer_call_type(call),
             _ => Err(
                 "no field has such a value; where there is no vote, leader or value, the text is \"\""
                     .to_owned(),
@@ -123,21 +125,24 @@ impl Typing {
         }
     }
 
-    fn of_any<'a>(&mut self, mut parts: impl Iterator<Item = &'a IdedExpr>) -> Result<Type, String> {
-        parts.try_fold(Nothing, |any, part| any.or(&self.of(part)?))
+    fn infer_common_type<'a>(
+        &mut self,
+        mut parts: impl Iterator<Item = &'a IdedExpr>,
+    ) -> Result<Type, String> {
+        parts.try_fold(Nothing, |any, part| any.or(&self.infer_type(part)?))
     }
 
     /// The type of a loop. The parser has turned `all`, `map` and the like into a fold.
-    fn of_loop(&mut self, each: &ComprehensionExpr) -> Result<Type, String> {
-        let range = self.of(&each.iter_range)?;
-        let start = self.of(&each.accu_init)?;
+    fn infer_loop_type(&mut self, each: &ComprehensionExpr) -> Result<Type, String> {
+        let range = self.infer_type(&each.iter_range)?;
+        let start = self.infer_type(&each.accu_init)?;
         let outer = self.variables.len();
         let (item, length) = range.items()?;
         self.variables.extend([
             (each.iter_var.clone(), item.clone()),
             (each.accu_var.clone(), start),
         ]);
-        let step = self.of(&each.loop_step)?;
+        let step = self.infer_type(&each.loop_step)?;
         self.variables.truncate(outer);
         Ok(match step {
             List(item, _) => List(item, length),
@@ -145,18 +150,22 @@ impl Typing {
         })
     }
 
-    fn of_call(&mut self, call: &CallExpr) -> Result<Type, String> {
+    fn infer_call_type(&mut self, call: &CallExpr) -> Result<Type, String> {
         let name = call.func_name.as_str();
         let known = Vec::from_iter(FUNCTIONS.split(' '));
         if name.starts_with(char::is_alphabetic) && !known.contains(&name) {
-            return Err(unknown("function", name, &known));
+            return Err(unknown_name_error("function", name, &known));
         }
         let operands = call.target.as_deref().into_iter().chain(&call.args);
         let operands = operands
-            .map(|operand| self.of(operand))
+            .map(|operand| self.infer_type(operand))
             .collect::<Result<Vec<_>, _>>()?;
-        let is_ordered =
-            |of: &Type| matches!(of, Bool | Number | Text(_) | Quoted(_) | Word(ID | "value", _));
+        let is_ordered = |of: &Type| {
+            matches!(
+                of,
+                Bool | Number | Text(_) | Quoted(_) | Word(NODE_ID_TYPE | "value", _)
+            )
+        };
         self.visibility.tells_apart |= matches!(
             (name, &operands[..]),
             (
@@ -169,11 +178,11 @@ impl Typing {
         match (name, &operands[..]) {
             (op::LOGICAL_AND | op::LOGICAL_OR, [Bool, Bool]) | (op::LOGICAL_NOT, [Bool]) => Ok(Bool),
             (op::CONDITIONAL, [Bool, one, other]) => one.or(other),
-            (op::EQUALS | op::NOT_EQUALS, [one, other]) => one.can_equal(other).map(|()| Bool),
-            (op::IN, [item, list]) => item.can_equal(list.items()?.0).map(|()| Bool),
+            (op::EQUALS | op::NOT_EQUALS, [one, other]) => one.check_comparable(other).map(|()| Bool),
+            (op::IN, [item, list]) => item.check_comparable(list.items()?.0).map(|()| Bool),
             (op::LESS | op::LESS_EQUALS | op::GREATER | op::GREATER_EQUALS, [one, other]) => {
                 match operands.iter().all(is_ordered) {
-                    true => one.can_equal(other).map(|()| Bool),
+                    true => one.check_comparable(other).map(|()| Bool),
                     false => Err("these have no order; compare them with `==` or `in`".to_owned()),
                 }
             }
@@ -185,7 +194,7 @@ impl Typing {
             }
             (op::INDEX, [List(item, _), Number]) => Ok((**item).clone()),
             (op::INDEX, [Map(keys, value), key]) => {
-                key.can_equal(keys.items()?.0).map(|()| (**value).clone())
+                key.check_comparable(keys.items()?.0).map(|()| (**value).clone())
             }
             (op::INDEX, [record, Quoted(names)]) => names
                 .iter()

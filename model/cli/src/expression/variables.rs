@@ -9,7 +9,7 @@ use katakv_model_trace::facts;
 use serde_json::{Value, json};
 
 /// The name of the type of node ids, as error messages show it.
-pub(super) const ID: &str = "node id";
+pub(super) const NODE_ID_TYPE: &str = "node id";
 
 /// The name of the variable that holds the state before the last step.
 pub(super) const BEFORE: &str = "before";
@@ -91,7 +91,7 @@ pub(super) fn types(scopes: &[Scope]) -> Vec<(String, Type)> {
     };
     let owned = |words: &[&str]| Vec::from_iter(words.iter().map(|word| word.to_string()));
     let word = |what, words: &[&str]| Word(what, owned(words));
-    let id = |others: &[&str]| Word(ID, ids(counts().max()).chain(owned(others)).collect());
+    let id = |others: &[&str]| Word(NODE_ID_TYPE, ids(counts().max()).chain(owned(others)).collect());
     let writes = scopes
         .iter()
         .map(|scope| scope.writes + scope.transactions + scope.client.map_or(0, |it| it.writes.len() as u8));
@@ -240,7 +240,7 @@ pub(super) fn value(name: &str, at: &Moment<'_>, is_wanted: &impl Fn(&str) -> bo
             .map(|it| message(Some((it.from, it.to, &it.msg))))
             .collect(),
         "last" => {
-            json!({"kind": step_kind(at.last), "node": id(at.last.map(Action::node)), "message": message(delivered(at.last))})
+            json!({"kind": step_kind(at.last), "node": id(at.last.map(Action::node)), "message": message(delivered_message(at.last))})
         }
         "acks" | "writes" | "crashes" | "losses" => facts::of(at.cluster, at.state, name),
         _ => ids
@@ -250,7 +250,7 @@ pub(super) fn value(name: &str, at: &Moment<'_>, is_wanted: &impl Fn(&str) -> bo
     }
 }
 
-pub(super) fn delivered(last: Option<&Action>) -> Option<(NodeId, NodeId, &Msg)> {
+pub(super) fn delivered_message(last: Option<&Action>) -> Option<(NodeId, NodeId, &Msg)> {
     match last? {
         Action::Deliver { from, to, msg } => Some((*from, *to, msg)),
         _ => None,

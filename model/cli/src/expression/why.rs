@@ -29,11 +29,11 @@ const COMPARISONS: [(&str, [&str; 2]); 7] = [
 type Prefixes = [(String, String)];
 
 /// Prints `value` as the user could have written it.
-pub(super) fn written(value: &Value) -> String {
+pub(super) fn literal_text(value: &Value) -> String {
     match value {
-        Value::List(items) => format!("[{}]", joined(items.iter().map(written), ", ")),
+        Value::List(items) => format!("[{}]", joined(items.iter().map(literal_text), ", ")),
         Value::Map(map) => {
-            let field = |(key, value): (&Key, _)| format!("{key}: {}", written(value));
+            let field = |(key, value): (&Key, _)| format!("{key}: {}", literal_text(value));
             let mut fields = Vec::from_iter(map.map.iter().map(field));
             fields.sort();
             format!("{{{}}}", fields.join(", "))
@@ -48,7 +48,7 @@ pub(super) fn written(value: &Value) -> String {
 }
 
 /// Explains why `whole` is true or false. Returns `None` for a constant.
-pub(super) fn of(whole: &IdedExpr, context: &Context<'_, '_>) -> Option<String> {
+pub(super) fn explain(whole: &IdedExpr, context: &Context<'_, '_>) -> Option<String> {
     Some(reasons(whole, context, &[]).join(" and ")).filter(|why| !why.is_empty())
 }
 
@@ -65,14 +65,14 @@ fn reasons(part: &IdedExpr, context: &Context<'_, '_>, prefixes: &Prefixes) -> V
     };
     let told = match &part.expr {
         Expr::Literal(_) => Some(Vec::new()),
-        Expr::Call(call) => of_call(call, result, context, prefixes),
-        Expr::Comprehension(each) => of_loop(each, result, context, prefixes),
+        Expr::Call(call) => explain_call(call, result, context, prefixes),
+        Expr::Comprehension(each) => explain_loop(each, result, context, prefixes),
         _ => None,
     };
-    told.unwrap_or_else(|| vec![format!("{} is {result}", named(part, prefixes))])
+    told.unwrap_or_else(|| vec![format!("{} is {result}", text_with_prefixes(part, prefixes))])
 }
 
-fn of_call(
+fn explain_call(
     call: &CallExpr,
     result: bool,
     context: &Context<'_, '_>,
@@ -93,7 +93,7 @@ fn of_call(
         }
         (name, [left, right]) => {
             let (_, signs) = COMPARISONS.iter().find(|(known, _)| *known == name)?;
-            let [left, right] = [left, right].map(|side| with_value(side, context, prefixes));
+            let [left, right] = [left, right].map(|side| text_with_value(side, context, prefixes));
             Some(vec![format!("{left} {} {right}", signs[usize::from(!result)])])
         }
         _ => None,
@@ -101,13 +101,13 @@ fn of_call(
 }
 
 /// Prints `part` followed by its value, as in `commit 1`. A constant is printed only once.
-fn with_value(part: &IdedExpr, context: &Context<'_, '_>, prefixes: &Prefixes) -> String {
-    let name = named(part, prefixes);
+fn text_with_value(part: &IdedExpr, context: &Context<'_, '_>, prefixes: &Prefixes) -> String {
+    let name = text_with_prefixes(part, prefixes);
     let mut value = context
         .resolve(part)
-        .map(|value| short(&value))
+        .map(|value| short_value_text(&value))
         .unwrap_or_default();
-    if let Some(counted) = counted(part, context) {
+    if let Some(counted) = describe_counted_items(part, context) {
         return format!("{name} {value} ({counted})");
     }
     if value == name {
@@ -123,15 +123,15 @@ fn with_value(part: &IdedExpr, context: &Context<'_, '_>, prefixes: &Prefixes) -
 }
 
 /// Prints `value` for an explanation, with only the id of each node.
-fn short(value: &Value) -> String {
+fn short_value_text(value: &Value) -> String {
     match value {
-        Value::List(items) => format!("[{}]", joined(items.iter().map(short), ", ")),
-        other => id(other).unwrap_or_else(|| written(other)),
+        Value::List(items) => format!("[{}]", joined(items.iter().map(short_value_text), ", ")),
+        other => id(other).unwrap_or_else(|| literal_text(other)),
     }
 }
 
 /// Names the items that a filter has let through, if `part` is the size of a filtered list that is not empty.
-fn counted(part: &IdedExpr, context: &Context<'_, '_>) -> Option<String> {
+fn describe_counted_items(part: &IdedExpr, context: &Context<'_, '_>) -> Option<String> {
     let Expr::Call(call) = &part.expr else { return None };
     let list = call.target.as_deref().or(call.args.first())?;
     if call.func_name != "size" || !matches!(list.expr, Expr::Comprehension(_)) {
@@ -152,7 +152,7 @@ fn label(item: &Value) -> String {
         Value::Map(fields) => fields
             .map
             .get(&Key::from(name))
-            .map(|value| written(value).replace('"', "")),
+            .map(|value| literal_text(value).replace('"', "")),
         _ => None,
     };
     let message = || {
@@ -167,11 +167,11 @@ fn label(item: &Value) -> String {
     field("id")
         .or_else(message)
         .or_else(entry)
-        .unwrap_or_else(|| written(item))
+        .unwrap_or_else(|| literal_text(item))
 }
 
 /// Explains the result of `all` or `exists`. The parser has turned these into folds with `&&` and `||`.
-fn of_loop(
+fn explain_loop(
     each: &ComprehensionExpr,
     result: bool,
     context: &Context<'_, '_>,
@@ -186,7 +186,7 @@ fn of_loop(
     else {
         return None;
     };
-    let list = named(&each.iter_range, prefixes);
+    let list = text_with_prefixes(&each.iter_range, prefixes);
     if items.is_empty() {
         return Some(vec![format!("{list} is empty")]);
     }
@@ -233,7 +233,7 @@ fn id(item: &Value) -> Option<String> {
 }
 
 /// The text of `part`, with the variables of loops replaced where a field follows.
-fn named(part: &IdedExpr, prefixes: &Prefixes) -> String {
+fn text_with_prefixes(part: &IdedExpr, prefixes: &Prefixes) -> String {
     let text = text(part);
     let pieces = text.split_inclusive(|letter: char| !letter.is_alphanumeric() && letter != '_');
     let prefix = |piece: &str| {

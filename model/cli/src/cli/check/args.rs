@@ -119,7 +119,12 @@ impl Args {
         };
         let mut selection = Selection::new(self.guarantee, names).map_err(|problem| error(USAGE, problem))?;
         let except = Selection::in_order(None, &self.except).map_err(|problem| error(USAGE, problem))?;
-        let mut left_out = Vec::from_iter(except.scopes.iter().map(|scope| self.with.name_of(scope)));
+        let mut left_out = Vec::from_iter(
+            except
+                .scopes
+                .iter()
+                .map(|scope| self.with.name_with_bounds(scope)),
+        );
         // Leave out the shared scopes only if every guarantee that has added them is left out.
         let is_excepted = |it: &&Guarantee| except.guarantees.iter().any(|other| other.name == it.name);
         if selection.guarantees.iter().all(is_excepted) {
@@ -127,12 +132,12 @@ impl Args {
                 .scopes
                 .iter()
                 .filter(|it| selection.shared.contains(&it.name));
-            left_out.extend(shared.map(|scope| self.with.name_of(scope)));
+            left_out.extend(shared.map(|scope| self.with.name_with_bounds(scope)));
         }
         selection
             .scopes
-            .retain(|scope| !left_out.contains(&self.with.name_of(scope)));
-        let mut selection = self.with.on(selection, |scope| prefix.as_searched(scope))?;
+            .retain(|scope| !left_out.contains(&self.with.name_with_bounds(scope)));
+        let mut selection = self.with.apply_to(selection, |scope| prefix.as_searched(scope))?;
         if !self.own.only.is_empty() {
             selection.leave_out_shared_scopes("--only");
         }
@@ -154,12 +159,13 @@ impl Args {
             return Err(error(USAGE, problem));
         }
         if let Some(shard) = self.shard {
-            selection.scopes = share(selection.scopes, shard).map_err(|problem| error(USAGE, problem))?;
+            selection.scopes =
+                scopes_in_shard(selection.scopes, shard).map_err(|problem| error(USAGE, problem))?;
         }
         selection.scopes = selection
             .scopes
             .into_iter()
-            .map(|scope| self.limits.on(scope))
+            .map(|scope| self.limits.apply_to(scope))
             .collect();
         Ok(selection)
     }
@@ -171,7 +177,7 @@ impl Args {
     }
 }
 
-fn share(scopes: Vec<Scope>, shard: Shard) -> Result<Vec<Scope>, String> {
+fn scopes_in_shard(scopes: Vec<Scope>, shard: Shard) -> Result<Vec<Scope>, String> {
     let (deep, exhaustive): (Vec<Scope>, _) =
         scopes.into_iter().partition(|scope| scope.set == ScopeSet::Deep);
     match shard.of(exhaustive) {

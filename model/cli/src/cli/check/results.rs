@@ -21,7 +21,7 @@ pub(super) struct Results<'a> {
     pub(super) outcomes: &'a [Outcome],
     /// How many of the outcomes are of `--always`.
     pub(super) always: usize,
-    /// The path of each report that [`Results::with_paths`] names.
+    /// The path of each report that [`Results::indexes_with_paths`] names.
     pub(super) violations: &'a [Path],
     /// The missing witness, and the path that comes nearest to it. Set only if no other path shows what is
     /// wrong.
@@ -41,7 +41,7 @@ pub(super) struct Results<'a> {
 impl Results<'_> {
     /// The indexes of the reports that have a path. Violations come first. Then come the paths that leave the
     /// proved protocol, shortest first.
-    pub(super) fn with_paths(reports: &[ScopeReport]) -> Vec<usize> {
+    pub(super) fn indexes_with_paths(reports: &[ScopeReport]) -> Vec<usize> {
         let mut places = Vec::from_iter((0..reports.len()).filter(|place| reports[*place].path().is_some()));
         places.sort_by_key(|place| {
             let report = &reports[*place];
@@ -51,20 +51,24 @@ impl Results<'_> {
         places
     }
 
-    pub(super) fn obligations(&self) -> Vec<Verdict> {
-        let scopes = self.reports.iter().map(|report| self.verdict_on(report));
+    pub(super) fn all_verdicts(&self) -> Vec<Verdict> {
+        let scopes = self.reports.iter().map(|report| self.verdict_on_scope(report));
         scopes
-            .chain(self.outcomes.iter().map(|outcome| self.verdict_on_own(outcome)))
+            .chain(
+                self.outcomes
+                    .iter()
+                    .map(|outcome| self.verdict_on_own_property(outcome)),
+            )
             .chain(self.guarantees.iter().map(GuaranteeReport::verdict))
             .collect()
     }
 
     fn verdict(&self) -> Verdict {
-        Verdict::worst(self.obligations())
+        Verdict::worst(self.all_verdicts())
     }
 
     /// The verdict on a user's property. It can hold only if at least one scope has exercised the property.
-    fn verdict_on_own(&self, outcome: &Outcome) -> Verdict {
+    fn verdict_on_own_property(&self, outcome: &Outcome) -> Verdict {
         let mut in_all_scopes = self.outcomes.iter().filter(|it| it.property == outcome.property);
         if in_all_scopes.any(|it| it.is_exercised) {
             outcome.verdict
@@ -73,7 +77,7 @@ impl Results<'_> {
         }
     }
 
-    fn verdict_on(&self, report: &ScopeReport) -> Verdict {
+    fn verdict_on_scope(&self, report: &ScopeReport) -> Verdict {
         match report.verdict() {
             Verdict::Holds if self.never_triggered.is_some() => Verdict::NotExhausted,
             verdict => verdict,
@@ -128,7 +132,9 @@ impl Results<'_> {
         } else {
             usize::MAX
         };
-        let paths = Results::with_paths(self.reports).into_iter().zip(self.violations);
+        let paths = Results::indexes_with_paths(self.reports)
+            .into_iter()
+            .zip(self.violations);
         let paths = String::from_iter(paths.take(count).map(|(place, path)| {
             let title = table::path_title(&self.reports[place]);
             format!("\n{title}\n{}", path.explained.text())
@@ -141,12 +147,15 @@ impl Results<'_> {
 
     pub(super) fn json(&self, only: &[String]) -> Value {
         let mut run = json::check_report(self.reports);
-        for (index, path) in Results::with_paths(self.reports).into_iter().zip(self.violations) {
+        for (index, path) in Results::indexes_with_paths(self.reports)
+            .into_iter()
+            .zip(self.violations)
+        {
             run["scopes"][index]["counterexample"] = json!(path.explained.claimed);
         }
         for (index, report) in self.reports.iter().enumerate() {
             run["scopes"][index]["reached"] = reached::json(&self.reached[index]);
-            run["scopes"][index]["verdict"] = json::verdict_text(self.verdict_on(report)).into();
+            run["scopes"][index]["verdict"] = json::verdict_text(self.verdict_on_scope(report)).into();
         }
         let (always, eventually) = self.outcomes.split_at(self.always);
         run["always"] = outcomes::json(always);
@@ -164,7 +173,7 @@ impl Results<'_> {
     pub(super) fn cases(&self) -> Vec<Case> {
         let mut cases = junit::of_check(self.reports);
         for (case, report) in cases.iter_mut().zip(self.reports) {
-            case.verdict = self.verdict_on(report);
+            case.verdict = self.verdict_on_scope(report);
         }
         cases.extend(self.guarantees.iter().map(guarantee::case));
         cases.iter_mut().for_each(|case| case.name += &self.restriction);

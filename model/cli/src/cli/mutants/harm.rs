@@ -14,12 +14,12 @@ use std::process::ExitCode;
 
 /// Prints what a client suffers from each mutant.
 pub(super) fn run(mutants: &[&'static Mutant], with_steps: bool) -> Result<ExitCode, ExitCode> {
-    interrupt::ends_with("the search is stopped");
+    interrupt::exit_with_message("the search is stopped");
     let walks = grouped(WALKS_MAX as usize);
     let not_found =
         format!("No harm to a client was found in {walks} random continuations. There may still be some.");
     for mutant in mutants {
-        let harm = after(&counterexample(mutant), with_steps)
+        let harm = describe_client_harm(&counterexample(mutant), with_steps)
             .map_err(|problem| error(NOT_EXHAUSTED, format_args!("{}: {problem}", mutant.name)))?;
         if with_steps {
             say(format_args!(
@@ -48,7 +48,7 @@ fn counterexample(mutant: &'static Mutant) -> Trace {
 
 /// Searches on from `path` for a failure that a client notices. Describes the failure in one line, or as a
 /// summary and a trace if `with_steps` is set. Returns `None` if the search finds none.
-fn after(path: &Trace, with_steps: bool) -> Result<Option<String>, String> {
+fn describe_client_harm(path: &Trace, with_steps: bool) -> Result<Option<String>, String> {
     let mut deadline = Deadline::new(Scope::BASE.stop);
     let start = Futures::new(path, &mut deadline)?;
     let commands = start.search(WALKS_MAX, &mut |_| deadline.check())?;

@@ -25,7 +25,7 @@ impl Serving {
         path.last().map_or(&self.start, |stride| &stride.to)
     }
 
-    fn keeps<const PROMISE: usize>(&self, state: &[usize]) -> bool {
+    fn keeps_promise<const PROMISE: usize>(&self, state: &[usize]) -> bool {
         let broken = self.stop(state).violation.as_ref();
         broken.is_none_or(|(promise, _)| promise.name != self.subject.promises()[PROMISE].name)
     }
@@ -81,14 +81,14 @@ impl Model for Serving {
     fn properties(&self) -> Vec<Property<Self>> {
         // Stateright takes functions, not closures that capture.
         let conditions: [fn(&Self, &Self::State) -> bool; 8] = [
-            |model, state| model.keeps::<0>(state),
-            |model, state| model.keeps::<1>(state),
-            |model, state| model.keeps::<2>(state),
-            |model, state| model.keeps::<3>(state),
-            |model, state| model.keeps::<4>(state),
-            |model, state| model.keeps::<5>(state),
-            |model, state| model.keeps::<6>(state),
-            |model, state| model.keeps::<7>(state),
+            |model, state| model.keeps_promise::<0>(state),
+            |model, state| model.keeps_promise::<1>(state),
+            |model, state| model.keeps_promise::<2>(state),
+            |model, state| model.keeps_promise::<3>(state),
+            |model, state| model.keeps_promise::<4>(state),
+            |model, state| model.keeps_promise::<5>(state),
+            |model, state| model.keeps_promise::<6>(state),
+            |model, state| model.keeps_promise::<7>(state),
         ];
         let promises = self.subject.promises().iter().enumerate();
         Vec::from_iter(promises.map(|(place, it)| Property::always(it.name, conditions[place])))
