@@ -61,7 +61,7 @@ impl Trouble {
 
     /// Like `in_text`, but also reports a full disk at `dir`. On a full disk, a node cannot even log why it
     /// exits.
-    pub fn below(dir: &Path, error: &str) -> Option<Trouble> {
+    pub fn in_text_or_full_disk(dir: &Path, error: &str) -> Option<Trouble> {
         let is_full = data_dir::free_bytes(dir) == Some(0);
         Trouble::in_text(error)
             .or_else(|| Trouble::in_text(&io::Error::from(Errno::NOSPC).to_string()).filter(|_| is_full))
@@ -70,7 +70,7 @@ impl Trouble {
 
 /// Fails if the machine has kept a node from taking its step.
 pub fn ensure_no_trouble(divergence: &Divergence, data_dir: &Path) -> anyhow::Result<()> {
-    match Trouble::below(data_dir, &format!("{:?}", divergence.mismatch)) {
+    match Trouble::in_text_or_full_disk(data_dir, &format!("{:?}", divergence.mismatch)) {
         Some(trouble) => Err(anyhow::anyhow!("{divergence}").context(trouble)),
         None => Ok(()),
     }
@@ -105,7 +105,7 @@ pub fn check_syncs() -> Result<&'static str, String> {
 
 /// Keeps the logs of the processes in `dir`, which have failed with `error`, and adds each node's last error.
 /// Returns a [`Failure`], or [`Trouble`] if the logs show that the machine is the cause.
-pub fn with_logs(dir: &Path, error: anyhow::Error) -> anyhow::Error {
+pub fn attach_node_logs(dir: &Path, error: anyhow::Error) -> anyhow::Error {
     data_dir::keep(dir);
     let files = fs::read_dir(dir)
         .into_iter()
@@ -127,7 +127,7 @@ pub fn with_logs(dir: &Path, error: anyhow::Error) -> anyhow::Error {
         error.downcast_ref(),
         Some(katakv_validate::ValidateError::Rejected(_))
     );
-    let trouble = Trouble::below(dir, &format!("{error:#} {logs}")).filter(|_| !is_wrong);
+    let trouble = Trouble::in_text_or_full_disk(dir, &format!("{error:#} {logs}")).filter(|_| !is_wrong);
     let error = anyhow::anyhow!(
         "{error:#}.{last_errors}\nThe nodes' logs are kept in {}",
         dir.display()
@@ -152,7 +152,7 @@ fn last_error(log: &str) -> Option<&str> {
 }
 
 /// Lets this process and its children open more files, as far as the hard limit allows. Returns how many.
-pub fn allow_open_files() -> u64 {
+pub fn raise_open_file_limit() -> u64 {
     let mut limit = getrlimit(Resource::Nofile);
     let wanted = FILES_WANTED.min(limit.maximum.unwrap_or(u64::MAX));
     limit.current = limit.current.map(|current| current.max(wanted));
@@ -163,7 +163,7 @@ pub fn allow_open_files() -> u64 {
 
 /// How many of the `wanted` clusters can run at once with this many open `files` and free `bytes`. At least
 /// one.
-pub fn clusters(wanted: usize, files: u64, bytes: u64) -> usize {
+pub fn concurrent_clusters(wanted: usize, files: u64, bytes: u64) -> usize {
     (files / CLUSTER_FILES)
         .min(bytes / CLUSTER_BYTES)
         .clamp(1, wanted as u64) as usize
@@ -177,9 +177,9 @@ mod tests {
     #[test]
     fn no_more_clusters_run_than_fit() {
         let fit = [(256, 1 << 30), (9_000, 64 << 20), (9_000, 1 << 30), (8, 0)]
-            .map(|(files, bytes)| clusters(20, files, bytes));
+            .map(|(files, bytes)| concurrent_clusters(20, files, bytes));
         assert_eq!(fit, [5, 8, 20, 1]);
-        assert_eq!(Some(allow_open_files()), getrlimit(Resource::Nofile).current);
+        assert_eq!(Some(raise_open_file_limit()), getrlimit(Resource::Nofile).current);
     }
 
     #[test]
@@ -188,7 +188,7 @@ mod tests {
             let dirs = [(); 2].map(|()| DataDir::new(None).unwrap());
             let [failed, other] = dirs.each_ref().map(|dir| dir.path().to_owned());
             fs::write(failed.join("n0.log"), format!("{:?}", io::Error::from(logged))).unwrap();
-            let error = with_logs(&failed, anyhow::anyhow!("no write was acknowledged"));
+            let error = attach_node_logs(&failed, anyhow::anyhow!("no write was acknowledged"));
             drop(dirs);
             assert_eq!(
                 (error.is::<Trouble>(), other.exists()),
@@ -216,7 +216,7 @@ mod tests {
         ] {
             fs::write(dir.path().join(file), log).unwrap();
         }
-        let error = with_logs(dir.path(), anyhow::anyhow!("refused"));
+        let error = attach_node_logs(dir.path(), anyhow::anyhow!("refused"));
         let expected = "refused.\nThe last error of n0: store has lost data\nThe last error of n1: disk fails\n\
                         The last error of n2: not synced\nThe nodes' logs";
         assert!(

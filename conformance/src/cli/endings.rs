@@ -21,7 +21,7 @@ fn violations(trace: &Trace, cluster: &Cluster) -> Option<String> {
 }
 
 /// A paragraph for each trace of the correct protocol that ends in a violation. Real nodes that follow it have that violation too.
-pub(super) fn violated(traces: &[Trace]) -> anyhow::Result<Vec<String>> {
+pub(super) fn describe_violating_traces(traces: &[Trace]) -> anyhow::Result<Vec<String>> {
     // The traces of one scope share the steps that its `Cluster` has computed.
     let mut clusters = BTreeMap::new();
     let mut endings = Vec::new();
@@ -41,12 +41,12 @@ pub(super) fn violated(traces: &[Trace]) -> anyhow::Result<Vec<String>> {
 }
 
 /// For each trace of a mutant, describes what real nodes do when they are given the mutant's bug.
-pub(super) fn with_mistakes(traces: &[Trace], data_dir: &Path) -> anyhow::Result<Vec<String>> {
+pub(super) fn describe_mutant_replays(traces: &[Trace], data_dir: &Path) -> anyhow::Result<Vec<String>> {
     let mut endings = Vec::new();
     for (number, trace) in traces.iter().enumerate() {
         let Some(mutant) = &trace.mutant else { continue };
         let replayed = Harness::with_mistakes(data_dir.to_owned()).replay(number, trace);
-        endings.push(match departure(replayed, data_dir)? {
+        endings.push(match describe_divergence(replayed, data_dir)? {
             None => format!(
                 "Real nodes with the mistake {mutant} take all {} steps as the model does.{}",
                 trace.steps.len(),
@@ -62,7 +62,10 @@ pub(super) fn with_mistakes(traces: &[Trace], data_dir: &Path) -> anyhow::Result
 
 /// Describes the step at which the nodes have diverged from a trace, if they have. Returns an error if the
 /// machine is the cause.
-fn departure<T>(replayed: Result<T, Box<Divergence>>, data_dir: &Path) -> anyhow::Result<Option<String>> {
+fn describe_divergence<T>(
+    replayed: Result<T, Box<Divergence>>,
+    data_dir: &Path,
+) -> anyhow::Result<Option<String>> {
     let Err(left) = replayed else { return Ok(None) };
     ensure_no_trouble(&left, data_dir)?;
     let mismatch = left.mismatch.to_string();
@@ -71,7 +74,7 @@ fn departure<T>(replayed: Result<T, Box<Divergence>>, data_dir: &Path) -> anyhow
 }
 
 /// Replays each of these numbered traces by itself, and requires the `expected` ending of each.
-pub(super) fn expect(
+pub(super) fn replay_expecting(
     expected: Expected,
     traces: &[(usize, &Claimed)],
     binary: Option<&Path>,
@@ -81,7 +84,7 @@ pub(super) fn expect(
     let mut tests = Map::new();
     let mut unexpected = 0;
     for (number, trace) in traces {
-        let (holds, ending) = ending(expected, trace, binary, &data_dir.join(number.to_string()))?;
+        let (holds, ending) = check_ending(expected, trace, binary, &data_dir.join(number.to_string()))?;
         let verdict = if holds { "as expected" } else { "NOT AS EXPECTED" };
         text += &format!("Trace {number} is {verdict}: {ending}\n");
         let failure = (!holds).then_some(ending);
@@ -102,7 +105,7 @@ pub(super) fn expect(
 }
 
 /// Whether `trace` ends as `expected`, and how it ends.
-fn ending(
+fn check_ending(
     expected: Expected,
     claimed: &Claimed,
     binary: Option<&Path>,
@@ -116,14 +119,14 @@ fn ending(
     };
     let on_nodes = |trace: &Trace, data_dir: &Path| {
         let replayed = harness::replay_on(binary, std::slice::from_ref(trace), data_dir, 1, |_| {});
-        departure(replayed, data_dir)
+        describe_divergence(replayed, data_dir)
     };
     let left = match (expected, &trace.mutant) {
         (Expected::Divergence, None) => {
             return Ok((false, "it is no mutant's, so the nodes must follow it".to_owned()));
         }
         (Expected::Divergence, Some(_))
-            if let Some(left) = on_nodes(&without_mistake(trace)?, &data_dir.join("correct"))? =>
+            if let Some(left) = on_nodes(&correct_prefix(trace)?, &data_dir.join("correct"))? =>
         {
             let why = format!("the nodes do not follow the correct protocol either, and leave it {left}");
             return Ok((false, why));
@@ -133,7 +136,7 @@ fn ending(
                 binary.is_none(),
                 "another program cannot be given a mutant's mistake: leave out --binary"
             );
-            departure(
+            describe_divergence(
                 Harness::with_mistakes(data_dir.to_owned()).replay(0, trace),
                 data_dir,
             )?
@@ -162,7 +165,7 @@ fn ending(
 
 /// The longest prefix of a mutant's `trace` that the correct protocol can take. Nodes that diverge even from
 /// this prefix are broken, and would diverge from any trace.
-fn without_mistake(trace: &Trace) -> anyhow::Result<Trace> {
+fn correct_prefix(trace: &Trace) -> anyhow::Result<Trace> {
     let mut correct = Trace {
         mutant: None,
         ..trace.clone()

@@ -3,7 +3,7 @@
 use super::args::TraceSelection;
 use super::model::threads;
 use super::part::{Part, counted, number};
-use super::replay::{DIVERGENCE_FILE, diverged};
+use super::replay::{DIVERGENCE_FILE, report_divergence};
 use super::{server_steps, servers};
 use crate::machine::{self, Trouble};
 use anyhow::{Context, bail, ensure};
@@ -40,7 +40,11 @@ pub fn generate(guarantee: &Guarantee, output: &Path) -> anyhow::Result<Part> {
 }
 
 /// The tests of `guarantee`, or of all three, that have `filter` in their names.
-pub fn named(guarantee: Option<&Guarantee>, filter: &str, has_all_pairs: bool) -> anyhow::Result<Vec<Test>> {
+pub fn matching_tests(
+    guarantee: Option<&Guarantee>,
+    filter: &str,
+    has_all_pairs: bool,
+) -> anyhow::Result<Vec<Test>> {
     let [prefix, part] = [guarantee.map_or("", |it| it.name), filter].map(|it| it.replace(['-', ' '], "_"));
     let is_meant = |test: &Test| test.name.starts_with(&prefix) && test.name.contains(&part);
     let mut tests = if has_all_pairs {
@@ -72,9 +76,9 @@ pub fn named(guarantee: Option<&Guarantee>, filter: &str, has_all_pairs: bool) -
 }
 
 /// The tests that `replay --generated` selects.
-pub fn chosen(selection: &TraceSelection) -> anyhow::Result<Vec<Test>> {
+pub fn selected_tests(selection: &TraceSelection) -> anyhow::Result<Vec<Test>> {
     let filter = selection.generated.as_deref().unwrap_or_default();
-    let mut tests = named(selection.guarantee, filter, selection.all_pairs)?;
+    let mut tests = matching_tests(selection.guarantee, filter, selection.all_pairs)?;
     if selection.binary.is_some() {
         let all = tests.len();
         tests.retain(|test| matches!(test.case, Case::Lockstep(..) | Case::Outdated(_)));
@@ -103,7 +107,7 @@ pub fn list(tests: &[Test], json: bool) {
 
 /// How the tests are run.
 #[derive(Clone, Copy, Default)]
-pub struct How<'a> {
+pub struct RunOptions<'a> {
     /// If set, each node runs as a process of this program.
     pub binary: Option<&'a Path>,
     /// Whether the other tests run after one has failed.
@@ -111,8 +115,8 @@ pub struct How<'a> {
 }
 
 /// Runs `tests`. The trace of the first that fails is shrunk and saved.
-pub fn replay(tests: &[Test], how: How<'_>, data_dir: &Path) -> anyhow::Result<Part> {
-    machine::allow_open_files();
+pub fn replay(tests: &[Test], how: RunOptions<'_>, data_dir: &Path) -> anyhow::Result<Part> {
+    machine::raise_open_file_limit();
     let started = Instant::now();
     let progress = ParallelProgress::new(tests.len(), "generated tests");
     let has_failed = AtomicBool::new(false);
@@ -147,13 +151,13 @@ pub fn replay(tests: &[Test], how: How<'_>, data_dir: &Path) -> anyhow::Result<P
         }
     }
     if let [(test, error), ..] = &failures[..] {
-        let mut part = failed(test, error, how, data_dir)?;
-        part.text += &tally(&failures, run, tests.len());
+        let mut part = report_failed_test(test, error, how, data_dir)?;
+        part.text += &failure_summary(&failures, run, tests.len());
         part.json["tests"] = by_name;
         return Ok(part);
     }
     let on_servers = tests.iter().filter(|test| test.case.is_on_servers()).count();
-    let not_followed = servers::count(tests.iter().filter_map(|test| match test.case {
+    let not_followed = servers::count_skip_reasons(tests.iter().filter_map(|test| match test.case {
         Case::Lockstep(_, reason) => reason,
         _ => None,
     }));
@@ -170,7 +174,7 @@ pub fn replay(tests: &[Test], how: How<'_>, data_dir: &Path) -> anyhow::Result<P
     if let traces @ 1.. = not_followed.values().sum::<usize>() {
         reasons = format!(
             "Some traces ran only on Lockstep. How many, and why whole servers cannot follow them:\n{}\n",
-            servers::lines(&not_followed)
+            servers::skip_counts_text(&not_followed)
         );
         summary += &format!(" Whole servers cannot follow {traces} of the selected traces.");
     }
@@ -189,7 +193,7 @@ pub fn replay(tests: &[Test], how: How<'_>, data_dir: &Path) -> anyhow::Result<P
             "traces": tests.len(),
             "tests": by_name,
             "on_servers": on_servers,
-            "not_followed": servers::json(&not_followed),
+            "not_followed": servers::skip_counts_json(&not_followed),
             "transitions": coverage.edges().values().sum::<usize>(),
             "client_requests": coverage.client_requests,
             "seconds": started.elapsed().as_secs_f64(),
@@ -198,7 +202,7 @@ pub fn replay(tests: &[Test], how: How<'_>, data_dir: &Path) -> anyhow::Result<P
 }
 
 /// The first line of each failure, and how many of `all` tests have been `run`.
-fn tally(failures: &[(&Test, String)], run: usize, all: usize) -> String {
+fn failure_summary(failures: &[(&Test, String)], run: usize, all: usize) -> String {
     let mut text = "\n".to_owned();
     for (test, error) in failures {
         text += &format!(
@@ -214,7 +218,7 @@ fn tally(failures: &[(&Test, String)], run: usize, all: usize) -> String {
     }
 }
 
-fn how_to_repeat(test: &Test, how: How<'_>) -> String {
+fn how_to_repeat(test: &Test, how: RunOptions<'_>) -> String {
     let binary = String::from_iter(how.binary.map(|it| format!(" --binary {}", it.display())));
     format!(
         "To run the test again: katakv-conformance replay --generated {}{binary}",
@@ -222,7 +226,12 @@ fn how_to_repeat(test: &Test, how: How<'_>) -> String {
     )
 }
 
-fn failed(test: &Test, error: &str, how: How<'_>, data_dir: &Path) -> anyhow::Result<Part> {
+fn report_failed_test(
+    test: &Test,
+    error: &str,
+    how: RunOptions<'_>,
+    data_dir: &Path,
+) -> anyhow::Result<Part> {
     if let Some(trouble) = Trouble::in_text(error) {
         bail!(trouble);
     }
@@ -261,7 +270,7 @@ fn shrink(case: &Case, binary: Option<&Path>, data_dir: &Path) -> anyhow::Result
         Case::Lockstep(trace, _) => {
             let traces = slice::from_ref(trace);
             if let Err(divergence) = harness::replay_on(binary, traces, data_dir, 1, |_| {}) {
-                return diverged(binary, traces, &divergence, data_dir, "").map(Some);
+                return report_divergence(binary, traces, &divergence, data_dir, "").map(Some);
             }
             Schedule::of(trace.clone())?
         }

@@ -1,9 +1,9 @@
 //! One guarantee in the main job: its safety and liveness in the model, and its generated tests on the
 //! real code.
 
-use super::model::{self, liveness, liveness_summary, unless_cut_off, worst_of};
+use super::model::{self, blame_lack_of_memory, liveness, liveness_summary, worst_verdict};
 use super::part::{Part, number};
-use super::serving::Searched;
+use super::serving::SearchResult;
 use katakv_core::Correct;
 use katakv_model_actors::scopes::Guarantee;
 use katakv_model_search::check::Verdict;
@@ -41,7 +41,7 @@ impl Verdicts {
 }
 
 /// The result of a search in a few words. A search can fail without a violation, if a scenario never occurs.
-fn cell(verdict: Verdict, is_violated: bool, states: &str) -> String {
+fn verdict_cell(verdict: Verdict, is_violated: bool, states: &str) -> String {
     match verdict {
         Verdict::Holds => format!("holds in {states} states"),
         _ if is_violated => "VIOLATED".to_owned(),
@@ -53,7 +53,7 @@ fn cell(verdict: Verdict, is_violated: bool, states: &str) -> String {
 /// `replayed` tests.
 pub fn check(
     guarantee: &Guarantee,
-    serving: Option<&Searched>,
+    serving: Option<&SearchResult>,
     replayed: Part,
     report: &mut Report,
 ) -> (Part, Verdicts) {
@@ -71,8 +71,8 @@ pub fn check(
         show::conclusion(&safety)
     };
     let live = liveness(guarantee.liveness);
-    let of_serving = serving.map_or(Verdict::Holds, Searched::verdict);
-    let worst = safety.verdict().max(worst_of(&live)).max(of_serving);
+    let of_serving = serving.map_or(Verdict::Holds, SearchResult::verdict);
+    let worst = safety.verdict().max(worst_verdict(&live)).max(of_serving);
     let serving_violates = |liveness| serving.is_some_and(|it| it.violates(liveness));
     let all_states = states + serving.map_or(0, |it| it.outcome.states);
     let is_violated = safety.violated().is_some() || serving_violates(false);
@@ -81,14 +81,14 @@ pub fn check(
         name: guarantee.name,
         safety: match safety.verdict().max(of_serving) {
             _ if is_unproved => "LEAVES THE PROOF".to_owned(),
-            verdict => cell(verdict, is_violated, &number(all_states)),
+            verdict => verdict_cell(verdict, is_violated, &number(all_states)),
         },
         liveness: match serving_violates(true) {
-            true => cell(Verdict::Fails, true, ""),
-            false => cell(
-                worst_of(&live),
-                worst_of(&live) == Verdict::Fails,
-                &model::states(&live),
+            true => verdict_cell(Verdict::Fails, true, ""),
+            false => verdict_cell(
+                worst_verdict(&live),
+                worst_verdict(&live) == Verdict::Fails,
+                &model::state_count_text(&live),
             ),
         },
         tests: if replayed.holds {
@@ -100,20 +100,20 @@ pub fn check(
     let mut json = json::check_report_of(&safety.scopes);
     json["guarantees"] = json!([show::json(&safety)]);
     json["eventually"] = outcomes::json(&live);
-    json["serving"] = json!(serving.map(Searched::json));
+    json["serving"] = json!(serving.map(SearchResult::json));
     json["replay"] = replayed.json;
-    let of_serving = |words: fn(&Searched) -> String| serving.map(words).unwrap_or_default();
-    let path = path_of(&safety);
+    let of_serving = |words: fn(&SearchResult) -> String| serving.map(words).unwrap_or_default();
+    let path = failure_path_text(&safety);
     let part = Part {
         text: show::text(&safety)
             + &path
             + &outcomes::text(&live)
-            + &of_serving(Searched::text)
+            + &of_serving(SearchResult::text)
             + &replayed.text,
         summary: format!(
             "{summary}\n{}\n{}{}",
             liveness_summary(&live),
-            of_serving(Searched::summary),
+            of_serving(SearchResult::summary),
             replayed.summary
         ),
         brief: format!(
@@ -126,19 +126,19 @@ pub fn check(
     };
     let worst = replayed.holds.then_some(worst);
     (
-        unless_cut_off(part, worst, watchdog::has_lacked_memory()),
+        blame_lack_of_memory(part, worst, watchdog::has_lacked_memory()),
         verdicts,
     )
 }
 
 /// The path on which the guarantee is violated, or else one that leaves the proof, or one that misses a witness.
-fn path_of(safety: &GuaranteeReport<'_>) -> String {
+fn failure_path_text(safety: &GuaranteeReport<'_>) -> String {
     let scope = safety.violated().or(safety.departure().map(|(scope, _)| scope));
     let miss = || {
         safety
             .scopes
             .iter()
-            .find_map(|it| model::miss(slice::from_ref(it)))
+            .find_map(|it| model::nearest_miss_text(slice::from_ref(it)))
     };
     scope.and_then(model::path).or_else(miss).unwrap_or_default()
 }
@@ -160,8 +160,10 @@ mod tests {
             ..GUARANTEES[2]
         };
         let data_dir = katakv_simulation::data_dir::temporary_in_memory().unwrap();
-        let tests = generated::named(Some(&guarantee), "a read passes a stale follower", false).unwrap();
-        let replayed = || generated::replay(&tests, generated::How::default(), data_dir.path()).unwrap();
+        let tests =
+            generated::matching_tests(Some(&guarantee), "a read passes a stale follower", false).unwrap();
+        let replayed =
+            || generated::replay(&tests, generated::RunOptions::default(), data_dir.path()).unwrap();
         let report = &mut Report::default();
         let (mut part, verdicts) = check(&guarantee, None, replayed(), report);
         assert!(verdicts.safety.starts_with("holds in ") && verdicts.liveness.starts_with("holds in "));
@@ -189,7 +191,7 @@ mod tests {
             let outcome = subject.check(Some(mutant), &mut |_| {});
             let (part, row) = check(
                 &guarantee,
-                Some(&Searched { subject, outcome }),
+                Some(&SearchResult { subject, outcome }),
                 replayed(),
                 report,
             );
@@ -215,7 +217,7 @@ mod tests {
             (Verdict::NotExhausted, false, false),
             (Verdict::NotExhausted, true, true),
         ] {
-            part = unless_cut_off(part, Some(worst), lacks);
+            part = blame_lack_of_memory(part, Some(worst), lacks);
             assert_eq!(part.summary.starts_with(PartResult::TROUBLE), is_trouble);
         }
     }

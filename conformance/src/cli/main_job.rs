@@ -11,7 +11,7 @@
 mod runner;
 mod verdict;
 
-use super::args::{COMPARED, JobFlags, REPLAYED, TraceSelection};
+use super::args::{COMPARED_SCOPES, JobFlags, REPLAYED_SCOPES, TraceSelection};
 use super::guarantee::Verdicts;
 use super::part::{Part, number};
 use super::{generated, guarantee, mix, model, recorded, replay, serving, simulate};
@@ -33,7 +33,7 @@ use std::{fs, panic, thread};
 const KILLS: usize = 3;
 
 /// The only scope whose every transition the short run replays.
-const REPLAYED_SHORT: &str = "tiny with crashes=0";
+const SHORT_RUN_SCOPE: &str = "tiny with crashes=0";
 
 /// The seeds of the clusters that the long run simulates: more than an hour of simulated time.
 const SEEDS: RangeInclusive<u64> = 1..=250;
@@ -42,17 +42,17 @@ const SEEDS: RangeInclusive<u64> = 1..=250;
 const SEEDS_SHORT: RangeInclusive<u64> = 7..=10;
 
 /// The name of the part that generates its own scopes.
-const MIX: &str = "mix";
+const MIX_PART: &str = "mix";
 
 /// The name of the part for the seeded bugs. The main job never runs it, but can add an earlier result.
-const MATRIX: &str = "matrix";
+const MATRIX_PART: &str = "matrix";
 
 /// The explanation for skipping the part `prove`.
-const NO_PROOF: &str = "the proof for every size, because z3 is not installed";
+const NO_PROOF_REASON: &str = "the proof for every size, because z3 is not installed";
 
 impl Runner {
     /// Runs the generated tests of `guarantee`, and checks it in the model.
-    fn guarantee(&mut self, guarantee: &Guarantee, data_dir: &Path) {
+    fn check_guarantee(&mut self, guarantee: &Guarantee, data_dir: &Path) {
         let task = Task {
             left_out: Some(guarantee::LEFT_OUT.to_owned()),
             ..Task::exhaustive(guarantee.name, guarantee.says)
@@ -61,7 +61,7 @@ impl Runner {
         self.run(task, |report| {
             let replayed = generated::replay(
                 &katakv_replay::generated::of(guarantee),
-                generated::How::default(),
+                generated::RunOptions::default(),
                 data_dir,
             )?;
             let (part, verdicts) =
@@ -72,20 +72,23 @@ impl Runner {
         self.guarantees.push(row);
     }
 
-    /// Runs the parts that only compute. They can run beside [`Runner::processes`] because they open no file
-    /// and start no program. A child process would share their file locks until it has started.
-    fn searches(&mut self) {
+    /// Runs the parts that only compute. They can run beside [`Runner::run_process_parts`] because they open
+    /// no file and start no program. A child process would share their file locks until it has started.
+    fn run_searches(&mut self) {
         let checks = "Membership changes end: once the faults stop, the replacement of a replica is finished \
                       or undone. Their safety is checked by `check`, `mix` and `prove`.";
         self.run(Task::exhaustive("moves", checks), |_| {
-            Ok(model::other_liveness("a move ends", "membership changes end"))
+            Ok(model::check_other_liveness(
+                "a move ends",
+                "membership changes end",
+            ))
         });
 
         let checks = "A restarted replica asks its peers what it had promised, and stops waiting for their \
                       answers, even if its first questions are lost.";
         self.run(Task::exhaustive("restarts", checks), |_| {
             let name = "a restarted replica counts again";
-            Ok(model::other_liveness(name, name))
+            Ok(model::check_other_liveness(name, name))
         });
 
         let JobFlags { long, verbose, .. } = self.flags;
@@ -94,7 +97,7 @@ impl Runner {
             name: "check",
             checks: "All safety properties, such as Raft's log matching, in scopes with crashes, lost disks, \
                      snapshots, retries and more.",
-            left_out: Some(larger_scopes(&checked)),
+            left_out: Some(skipped_scopes_note(&checked)),
             is_exhaustive: true,
         };
         self.run(task, |report| Ok(model::check(&checked, report, verbose)));
@@ -110,7 +113,7 @@ impl Runner {
     }
 
     /// Runs the parts with real processes, which mostly wait for timers and disks.
-    fn processes(&mut self, data_dir: &Path) {
+    fn run_process_parts(&mut self, data_dir: &Path) {
         let on_step = if self.flags.verbose {
             recorded::print_step
         } else {
@@ -126,7 +129,7 @@ impl Runner {
         let checks = "Three real processes under load, with kills, a paused leader, a lost disk and a \
                       rolling restart. Each step that they record must be the one that the model takes.";
         // These scopes only add to a statistic of which edges were visited.
-        let compared = found(if self.flags.long { &COMPARED } else { &[] });
+        let compared = built_in_scopes(if self.flags.long { &COMPARED_SCOPES } else { &[] });
         self.run(Task::non_exhaustive("lifecycle", checks), |report| {
             let part = recorded::lifecycle(&data_dir.join("lifecycle"), &compared, on_step)?;
             let title = "What processes recorded, and which edges they visited".to_owned();
@@ -137,17 +140,17 @@ impl Runner {
 
     /// Runs the searches beside the parts with real processes. Returns a runner with the results of the
     /// latter.
-    fn searches_beside_processes(&mut self, data_dir: &Path) -> Runner {
+    fn run_searches_and_processes(&mut self, data_dir: &Path) -> Runner {
         let mut processes = Runner::new(self.flags);
         // Tables and steps are printed line by line, and must not mix.
         if self.flags.verbose {
-            self.searches();
-            processes.processes(data_dir);
+            self.run_searches();
+            processes.run_process_parts(data_dir);
             return processes;
         }
         thread::scope(|threads| {
-            let waiting = threads.spawn(|| processes.processes(data_dir));
-            self.searches();
+            let waiting = threads.spawn(|| processes.run_process_parts(data_dir));
+            self.run_searches();
             let mut progress = Progress::new();
             while !waiting.is_finished() {
                 progress.show(|| "waiting for the real processes".to_owned());
@@ -162,10 +165,10 @@ impl Runner {
     fn mix(&mut self, data_dir: &Path) {
         let checks = "Features and faults in combination, such as a membership change with a lost disk: \
                       pairs in every state of a small scope of the model, triples on random paths.";
-        let states = number(mix::STATES_SHORT);
+        let states = number(mix::SHORT_RUN_STATES_MAX);
         let rest = format!("the pairs with over {states} states, and most random paths");
         let is_long = self.flags.long;
-        self.run_sample(Task::non_exhaustive(MIX, checks), rest, |report| {
+        self.run_sample(Task::non_exhaustive(MIX_PART, checks), rest, |report| {
             mix::mix(is_long, &data_dir.join("mix"), report)
         });
     }
@@ -181,11 +184,11 @@ impl Runner {
         let checks = "Real nodes take every transition of the model, as Lockstep: with their driver, log files, store \
                       and wire format. After each step their whole state must equal the model's. On some paths they also \
                       flush, checkpoint and lose power between the steps.";
-        let rest = format!("{} larger scopes", REPLAYED.len());
+        let rest = format!("{} larger scopes", REPLAYED_SCOPES.len());
         let scopes = if self.flags.long {
-            &REPLAYED[..]
+            &REPLAYED_SCOPES[..]
         } else {
-            &[REPLAYED_SHORT]
+            &[SHORT_RUN_SCOPE]
         };
         let selection = TraceSelection {
             scopes: scopes.iter().map(|scope| (*scope).to_owned()).collect(),
@@ -202,9 +205,9 @@ impl Runner {
         let all = SEEDS.count();
         let rest = format!("{} of {all} clusters", all - SEEDS_SHORT.count());
         let seeds = if self.flags.long { SEEDS } else { SEEDS_SHORT };
-        let compared = self.flags.long.then(|| found(&COMPARED));
+        let compared = self.flags.long.then(|| built_in_scopes(&COMPARED_SCOPES));
         self.run_sample(Task::non_exhaustive("simulate", checks), rest, |report| {
-            let part = simulate::simulate_some(seeds, compared.as_deref())?;
+            let part = simulate::simulate_seeds(seeds, compared.as_deref())?;
             let title = "Simulated clusters".to_owned();
             report.texts.push((title, part.text.clone()));
             Ok(part)
@@ -214,7 +217,7 @@ impl Runner {
     /// Adds an earlier run of the seeded bugs. That run may have tried only some of them.
     fn add_matrix(&mut self, matrix: &Matrix) {
         let task = Task {
-            name: MATRIX,
+            name: MATRIX_PART,
             checks: "The tests themselves: they must find each of many bugs that are put into the real code.",
             left_out: matrix.left_out(),
             is_exhaustive: false,
@@ -238,7 +241,7 @@ pub fn run(
         // Fail now if the directory cannot be created, and not after minutes of work.
         fs::create_dir_all(dir).with_context(|| format!("cannot create {}", dir.display()))?;
     }
-    machine::allow_open_files();
+    machine::raise_open_file_limit();
     let memory = DataDir::in_memory(None)?;
     let disk = DataDir::new(None)?;
     let has_proof = proof::is_installed();
@@ -246,12 +249,12 @@ pub fn run(
     let mut job = Runner::new(flags);
     job.print(verdict::INTRODUCTION);
     if flags.verbose {
-        job.print(verdict::BACKGROUND);
+        job.print(verdict::VERBOSE_INTRODUCTION);
     }
     for guarantee in &GUARANTEES {
-        job.guarantee(guarantee, memory.path());
+        job.check_guarantee(guarantee, memory.path());
     }
-    let processes = job.searches_beside_processes(disk.path());
+    let processes = job.run_searches_and_processes(disk.path());
     job.mix(memory.path());
     if has_proof {
         job.prove();
@@ -269,7 +272,11 @@ pub fn run(
 /// The scopes of the part `check`.
 fn checked_scopes(is_long: bool) -> Vec<Scope> {
     if is_long {
-        [scopes::of(ScopeSet::Standard), found(&[WHOLE_DESIGN.scope])].concat()
+        [
+            scopes::of(ScopeSet::Standard),
+            built_in_scopes(&[WHOLE_DESIGN.scope]),
+        ]
+        .concat()
     } else {
         scopes::of(ScopeSet::Quick)
     }
@@ -277,7 +284,7 @@ fn checked_scopes(is_long: bool) -> Vec<Scope> {
 
 /// Says how many scopes are left out: those that could be searched completely, but are neither `checked` nor
 /// part of a guarantee.
-fn larger_scopes(checked: &[Scope]) -> String {
+fn skipped_scopes_note(checked: &[Scope]) -> String {
     let is_checked = |scope: &Scope| checked.iter().any(|it| it.name == scope.name);
     let larger = scopes::of(ScopeSet::Full)
         .into_iter()
@@ -286,7 +293,7 @@ fn larger_scopes(checked: &[Scope]) -> String {
 }
 
 /// Looks up built-in scopes by name. Panics if one does not exist.
-pub fn found(names: &[&str]) -> Vec<Scope> {
+pub fn built_in_scopes(names: &[&str]) -> Vec<Scope> {
     let find = |name: &&str| scopes::find(name).expect("the scope exists");
     names.iter().map(find).collect()
 }

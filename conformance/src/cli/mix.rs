@@ -2,7 +2,7 @@
 
 use super::model::threads;
 use super::part::Part;
-use super::replay::diverged;
+use super::replay::report_divergence;
 use katakv_core::Timer;
 use katakv_model_actors::{Action, Cluster, MEMBERS};
 use katakv_model_process::terminal::Progress;
@@ -18,7 +18,7 @@ use std::path::Path;
 use std::time::Duration;
 
 /// The short run stops searching a pair of features after this many states.
-pub const STATES_SHORT: usize = 5_000;
+pub const SHORT_RUN_STATES_MAX: usize = 5_000;
 
 /// How many steps of a run without faults are shown if a finding's path is empty.
 const FIRST_STEPS: usize = 24;
@@ -27,7 +27,7 @@ const FIRST_STEPS: usize = 24;
 pub fn mix(is_long: bool, data_dir: &Path, report: &mut Report) -> anyhow::Result<Part> {
     let (scopes, states_max, replayed) = match is_long {
         true => (2_400, usize::MAX, 64),
-        false => (24, STATES_SHORT, 6),
+        false => (24, SHORT_RUN_STATES_MAX, 6),
     };
     let plan = Plan {
         seed: 0,
@@ -52,14 +52,14 @@ pub fn mix(is_long: bool, data_dir: &Path, report: &mut Report) -> anyhow::Resul
     mixed.samples.truncate(replayed);
     let replayed = match harness::replay(&mixed.samples, data_dir, 1, |_| {}) {
         Ok(coverage) => coverage.traces,
-        Err(divergence) => return diverged(None, &mixed.samples, &divergence, data_dir, &text),
+        Err(divergence) => return report_divergence(None, &mixed.samples, &divergence, data_dir, &text),
     };
     let is_whole =
         mixed.missing_triples().is_empty() && mixed.pairs.iter().all(|pair| pair.verdict == Verdict::Holds);
     Ok(Part {
         text,
         summary: summary(&mixed, replayed),
-        brief: brief(&mixed),
+        brief: summary_line(&mixed),
         holds: mixed.verdict() != Verdict::Fails && replayed > 0 && (is_whole || !is_long),
         json: show::json_with(&mixed, &paths),
     })
@@ -128,7 +128,7 @@ fn exhausted_pairs(mixed: &Mixed) -> usize {
         .count()
 }
 
-fn brief(mixed: &Mixed) -> String {
+fn summary_line(mixed: &Mixed) -> String {
     format!(
         "features combined: {} of {} pairs exhausted, and random paths",
         exhausted_pairs(mixed),

@@ -59,7 +59,8 @@ use std::process::ExitCode;
 
 /// Runs the command that the process was started with.
 pub fn main() -> ExitCode {
-    let matches = help::with_groups(Args::command(), &args::GROUPS, &args::FOR_CONTRIBUTORS).get_matches();
+    let matches =
+        help::with_groups(Args::command(), &args::GROUPS, &args::CONTRIBUTOR_COMMANDS).get_matches();
     let args = Args::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     let junit = args.junit.as_deref();
     let name = matches.subcommand_name().unwrap_or("main job");
@@ -147,7 +148,7 @@ fn run(command: Command, name: &str, junit: Option<&Path>) -> anyhow::Result<Ver
             output,
         } => {
             if selection.list {
-                generated::list(&generated::chosen(&selection)?, output.json);
+                generated::list(&generated::selected_tests(&selection)?, output.json);
                 return Ok(Verdict::Holds);
             }
             anyhow::ensure!(
@@ -191,11 +192,11 @@ fn run(command: Command, name: &str, junit: Option<&Path>) -> anyhow::Result<Ver
                 output.json,
             )
         }
-        Command::Mutate { .. } => return wrong_code::pass_on().map(Verdict::of),
+        Command::Mutate { .. } => return wrong_code::delegate_to_mutate().map(Verdict::of),
         Command::Matrix { only, shard, .. } => {
             // A mistyped name is an error before anything is built.
             wrong_code::bugs(&only, shard)?;
-            return wrong_code::pass_on().map(Verdict::of);
+            return wrong_code::delegate_to_mutate().map(Verdict::of);
         }
     };
     let cases = part.cases(name);

@@ -44,17 +44,17 @@ pub fn check(scopes: &[Scope], report: &mut Report, verbose: bool) -> Part {
     search(scopes, report, verbose);
     let reports = &report.checked;
     let part = Part {
-        text: format!("{}\n{}", refinement(reports), text(reports, verbose)),
+        text: format!("{}\n{}", refinement_summary(reports), text(reports, verbose)),
         summary: summary(reports),
-        brief: brief(reports),
+        brief: summary_line(reports),
         holds: reports.iter().all(ScopeReport::passes),
         json: json::check_report(reports),
     };
     let worst = reports.iter().map(ScopeReport::verdict).max();
-    unless_cut_off(part, worst, watchdog::has_lacked_memory())
+    blame_lack_of_memory(part, worst, watchdog::has_lacked_memory())
 }
 
-fn brief(reports: &[ScopeReport]) -> String {
+fn summary_line(reports: &[ScopeReport]) -> String {
     format!(
         "every state of {} scopes: {}",
         reports.len(),
@@ -102,7 +102,7 @@ fn summary(reports: &[ScopeReport]) -> String {
 
 /// Blames the machine in the summary of `part` if memory ran out before its search found anything wrong. Such
 /// a search says nothing about the protocol.
-pub fn unless_cut_off(mut part: Part, worst: Option<Verdict>, has_lacked_memory: bool) -> Part {
+pub fn blame_lack_of_memory(mut part: Part, worst: Option<Verdict>, has_lacked_memory: bool) -> Part {
     if worst == Some(Verdict::NotExhausted) && has_lacked_memory {
         part.summary = format!("{}: too little memory. {}", PartResult::TROUBLE, part.summary);
     }
@@ -110,7 +110,7 @@ pub fn unless_cut_off(mut part: Part, worst: Option<Verdict>, has_lacked_memory:
 }
 
 /// How many edges count as steps of the proved protocol.
-fn refinement(reports: &[ScopeReport]) -> String {
+fn refinement_summary(reports: &[ScopeReport]) -> String {
     let refined = number(reports.iter().map(ScopeReport::refined_edges).sum());
     let others = number(reports.iter().map(ScopeReport::unrefined_edges).sum());
     format!(
@@ -125,11 +125,11 @@ fn text(reports: &[ScopeReport], are_printed: bool) -> String {
     let failed: String = failed.map(|report| table::scope(report) + "\n").collect();
     failed
         + &table::scopes_summary(reports)
-        + &String::from_iter(reports.iter().filter_map(path).chain(miss(reports)))
+        + &String::from_iter(reports.iter().filter_map(path).chain(nearest_miss_text(reports)))
 }
 
 /// The path that comes nearest to a missing witness.
-pub fn miss(reports: &[ScopeReport]) -> Option<String> {
+pub fn nearest_miss_text(reports: &[ScopeReport]) -> Option<String> {
     let NearestMiss { path, text } = nearest_miss::of(reports, None)?;
     Some(format!("\n{text}\n\n{}", path.with_violations().ok()?))
 }
@@ -141,16 +141,16 @@ pub fn path(report: &ScopeReport) -> Option<String> {
 }
 
 /// Checks the liveness property called `name`, which belongs to none of the three guarantees. `brief` says what it shows.
-pub fn other_liveness(name: &str, brief: &str) -> Part {
+pub fn check_other_liveness(name: &str, brief: &str) -> Part {
     let live = liveness(name);
     let part = Part {
         text: outcomes::text(&live),
         summary: liveness_summary(&live),
-        brief: format!("{brief} in every fair run ({} states)", states(&live)),
-        holds: worst_of(&live) == Verdict::Holds,
+        brief: format!("{brief} in every fair run ({} states)", state_count_text(&live)),
+        holds: worst_verdict(&live) == Verdict::Holds,
         json: json!({"eventually": outcomes::json(&live)}),
     };
-    unless_cut_off(part, Some(worst_of(&live)), watchdog::has_lacked_memory())
+    blame_lack_of_memory(part, Some(worst_verdict(&live)), watchdog::has_lacked_memory())
 }
 
 /// Checks the built-in liveness property called `name`, in each of its scopes.
@@ -166,18 +166,18 @@ pub fn liveness(name: &str) -> Vec<Outcome> {
     })
 }
 
-pub fn worst_of(outcomes: &[Outcome]) -> Verdict {
+pub fn worst_verdict(outcomes: &[Outcome]) -> Verdict {
     Verdict::worst(outcomes.iter().map(|outcome| outcome.verdict))
 }
 
 /// How many states the searches have visited.
-pub fn states(outcomes: &[Outcome]) -> String {
+pub fn state_count_text(outcomes: &[Outcome]) -> String {
     number(outcomes.iter().map(|outcome| outcome.unique).sum())
 }
 
 pub fn liveness_summary(outcomes: &[Outcome]) -> String {
-    let states = states(outcomes);
-    match worst_of(outcomes) {
+    let states = state_count_text(outcomes);
+    match worst_verdict(outcomes) {
         Verdict::Holds => format!(
             "Liveness holds in every fair run of the model, where messages arrive and timers fire \
              ({states} states, with bounds of its own)."
@@ -231,7 +231,7 @@ pub fn mutants(scopes: &[Scope], report: &mut Report) -> Part {
     } else {
         Verdict::NotExhausted
     };
-    unless_cut_off(part, Some(worst), watchdog::has_lacked_memory())
+    blame_lack_of_memory(part, Some(worst), watchdog::has_lacked_memory())
 }
 
 /// The number of threads for a search: one for each core.

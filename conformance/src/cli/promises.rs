@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// The duration of a search that has neither `--seconds` nor `--steps`.
-const SECONDS: u64 = 60;
+const DEFAULT_SECONDS: u64 = 60;
 
 #[derive(Debug, clap::Args)]
 #[command(next_help_heading = "Any design, by its guarantees")]
@@ -34,10 +34,10 @@ pub struct Promises {
     #[arg(long, group = "search")]
     keep_going: bool,
     /// Give a limit one value of its type, such as batch_bytes=50 or pre_vote=false. May be repeated.
-    #[arg(long = "limit", group = "search", value_name = "NAME=VALUE", value_parser = setting)]
+    #[arg(long = "limit", group = "search", value_name = "NAME=VALUE", value_parser = parse_setting)]
     limits: Vec<(String, Value)>,
     /// Replace an offer of the node, such as replicas=5 or levels=quorum,all. May be repeated.
-    #[arg(long = "offer", group = "search", value_name = "NAME=VALUE", value_parser = setting)]
+    #[arg(long = "offer", group = "search", value_name = "NAME=VALUE", value_parser = parse_setting)]
     offers: Vec<(String, Value)>,
     /// Do not check these guarantees, to find what else is wrong.
     #[arg(
@@ -59,13 +59,13 @@ pub struct Promises {
 }
 
 /// Parses `NAME=VALUE`. A value that is not valid JSON is taken as a string.
-fn setting(text: &str) -> Result<(String, Value), &'static str> {
+fn parse_setting(text: &str) -> Result<(String, Value), &'static str> {
     let (name, value) = text.split_once('=').ok_or("write a name, `=`, and a value")?;
     Ok((name.to_owned(), value.parse().unwrap_or_else(|_| value.into())))
 }
 
 /// The flags that both modes of `test` have.
-pub(super) struct Shared<'a> {
+pub(super) struct SharedFlags<'a> {
     pub(super) program: Program,
     pub(super) shard: Shard,
     pub(super) output: &'a Path,
@@ -79,8 +79,8 @@ impl Promises {
     }
 
     /// Runs the search or the replay, and reports the verdict. Returns whether it passes.
-    pub(super) fn run(&self, shared: &Shared<'_>) -> anyhow::Result<bool> {
-        let seconds = self.seconds.or(self.steps.is_none().then_some(SECONDS));
+    pub(super) fn run(&self, shared: &SharedFlags<'_>) -> anyhow::Result<bool> {
+        let seconds = self.seconds.or(self.steps.is_none().then_some(DEFAULT_SECONDS));
         let plan = Plan {
             seed: self.seed.unwrap_or_default(),
             shard: shared.shard,

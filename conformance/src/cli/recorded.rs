@@ -3,7 +3,7 @@
 use super::args::Excerpt;
 use super::part::{Part, number};
 use super::visited_edges::VisitedEdges;
-use crate::machine::with_logs;
+use crate::machine::attach_node_logs;
 use crate::processes::{failover, lifecycle};
 use anyhow::{Context, anyhow, ensure};
 use katakv_model_actors::Scope;
@@ -18,7 +18,7 @@ use std::path::Path;
 pub fn failover(data_dir: &Path, kills: usize, on_step: fn(&str)) -> anyhow::Result<Part> {
     let (mut unavailable_ms, report) = failover::run(data_dir, kills, on_step)
         .context("the failover failed")
-        .map_err(|error| with_logs(data_dir, error))?;
+        .map_err(|error| attach_node_logs(data_dir, error))?;
     let json = json!({"unavailable_ms": unavailable_ms, "validated": report});
     unavailable_ms.sort();
     let median = unavailable_ms[kills / 2];
@@ -29,10 +29,10 @@ pub fn failover(data_dir: &Path, kills: usize, on_step: fn(&str)) -> anyhow::Res
     }
     Ok(Part {
         text: format!("{summary}\n\nThe recording is valid: {report}"),
-        summary: format!("{summary}.\n{}", validated(&report)),
+        summary: format!("{summary}.\n{}", validation_summary(&report)),
         brief: format!(
             "writes resume within {worst} ms after kill -9 of a real leader{}",
-            unchecked(&report)
+            unchecked_events_clause(&report)
         ),
         holds: report.has_checked() && report.refined() > 0,
         json,
@@ -43,12 +43,12 @@ pub fn failover(data_dir: &Path, kills: usize, on_step: fn(&str)) -> anyhow::Res
 pub fn lifecycle(data_dir: &Path, scopes: &[Scope], on_step: fn(&str)) -> anyhow::Result<Part> {
     let report = lifecycle::run(data_dir, on_step)
         .context("the cluster failed")
-        .map_err(|error| with_logs(data_dir, error))?;
+        .map_err(|error| attach_node_logs(data_dir, error))?;
     ensure!(
         report.refined() > 0,
         "NOTHING CHECKED: no recorded step was compared with the proof"
     );
-    Ok(with_coverage(&report, scopes))
+    Ok(report_with_coverage(&report, scopes))
 }
 
 /// Validates what nodes have recorded in `dir`.
@@ -62,7 +62,7 @@ pub fn validate(dir: &Path, scopes: &[Scope]) -> anyhow::Result<Part> {
         ),
         _ => error.into(),
     });
-    Ok(with_coverage(
+    Ok(report_with_coverage(
         &report.context("the recording is not valid")?,
         scopes,
     ))
@@ -108,7 +108,7 @@ pub fn print_step(step: &str) {
 }
 
 /// How many events were validated, and how many could not be.
-fn validated(report: &Report) -> String {
+fn validation_summary(report: &Report) -> String {
     let Report { events, skipped, .. } = report;
     let nothing = if report.has_checked() {
         ""
@@ -126,7 +126,7 @@ fn validated(report: &Report) -> String {
 }
 
 /// The end of a sentence that counts the events that could not be validated, if there are any.
-fn unchecked(report: &Report) -> String {
+fn unchecked_events_clause(report: &Report) -> String {
     match report.skipped {
         0 => String::new(),
         skipped => format!("; {} events could not be checked", number(skipped)),
@@ -136,24 +136,24 @@ fn unchecked(report: &Report) -> String {
 /// The last line of `validate` and `lifecycle`.
 fn verdict(report: &Report) -> String {
     if report.has_checked() {
-        format!("The recording is valid: {}", validated(report))
+        format!("The recording is valid: {}", validation_summary(report))
     } else {
         "NOTHING CHECKED: no replica takes a step in this recording. Record a running cluster.".to_owned()
     }
 }
 
 /// The report, and which edges of the replayed and of other `scopes` the recorded steps have visited.
-fn with_coverage(report: &Report, scopes: &[Scope]) -> Part {
+fn report_with_coverage(report: &Report, scopes: &[Scope]) -> Part {
     let visited = VisitedEdges::new(&report.transitions, scopes);
     let mut json = visited.json;
     json["validated"] = json!(report);
     Part {
         text: format!("{report}\n{}\n\n{}", visited.text.trim_end(), verdict(report)),
-        summary: validated(report),
+        summary: validation_summary(report),
         brief: format!(
             "real processes with faults: {} events agree with the model{}",
             number(report.events - report.skipped),
-            unchecked(report)
+            unchecked_events_clause(report)
         ),
         holds: report.has_checked(),
         json,
@@ -172,10 +172,13 @@ mod tests {
             ..Report::default()
         };
         assert_eq!(
-            validated(&report),
+            validation_summary(&report),
             "NOTHING CHECKED: 7 recorded events agree with the model. 3 more could not be checked."
         );
-        assert_eq!(unchecked(&report), "; 3 events could not be checked");
+        assert_eq!(
+            unchecked_events_clause(&report),
+            "; 3 events could not be checked"
+        );
         assert!(verdict(&report).starts_with("NOTHING CHECKED"));
     }
 }

@@ -1,7 +1,7 @@
 //! `generate` and `replay`.
 
-use super::args::{REPLAYED, TraceSelection};
-use super::generated::How;
+use super::args::{REPLAYED_SCOPES, TraceSelection};
+use super::generated::RunOptions;
 use super::model::threads;
 use super::part::{Part, counted, next_steps, number};
 use super::{endings, generated, server_steps, servers};
@@ -30,7 +30,7 @@ use std::time::{Duration, Instant};
 use tabular::{Table, row};
 
 /// A file with at least this many traces is assumed to come from `generate`, and not from a person.
-const GENERATED_MIN: usize = 500;
+const GENERATED_TRACES_MIN: usize = 500;
 
 pub const DIVERGENCE_FILE: &str = "divergence.json";
 
@@ -53,7 +53,7 @@ pub fn generate(scope: Scope, output: &Path) -> anyhow::Result<Part> {
 /// Replays traces on real nodes below `data_dir`. The report gets the edges that were taken.
 pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -> anyhow::Result<Part> {
     let binary = selection.binary.as_deref();
-    let files = machine::allow_open_files();
+    let files = machine::raise_open_file_limit();
     if let Some(binary) = binary {
         let name = binary.display();
         let process = Process::start(binary).with_context(|| {
@@ -67,8 +67,8 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
     if selection.generated.is_some() {
         let keeps_going = selection.keep_going;
         return generated::replay(
-            &generated::chosen(&selection)?,
-            How { binary, keeps_going },
+            &generated::selected_tests(&selection)?,
+            RunOptions { binary, keeps_going },
             data_dir,
         );
     }
@@ -102,9 +102,9 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
             "there is no such trace. Traces are counted from 0"
         );
         let chosen = selection.shard.unwrap_or(Shard::first(1)).of(chosen)?;
-        return endings::expect(expected, &chosen, binary, data_dir);
+        return endings::replay_expecting(expected, &chosen, binary, data_dir);
     }
-    let claims = Vec::from_iter(chosen.filter_map(claim));
+    let claims = Vec::from_iter(chosen.filter_map(describe_claim));
     let from_file = from_file.map(|all| Vec::from_iter(all.into_iter().map(|claimed| claimed.trace)));
     let scopes = match &from_file {
         Some(traces) => counted_scopes(traces)?,
@@ -135,7 +135,7 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
     if let Some(shard) = selection.shard {
         traces = shard.of(traces)?;
     }
-    let violated = endings::violated(if is_from_file { &traces } else { &[] })?;
+    let violated = endings::describe_violating_traces(if is_from_file { &traces } else { &[] })?;
     let is_setup = !saved.on_servers.is_empty() || !saved.schedules.is_empty();
     ensure!(
         !is_from_file || is_setup || !violated.is_empty() || traces.iter().any(|it| !it.steps.is_empty()),
@@ -143,13 +143,13 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
     );
     let on_servers = server_traces(&selection, &traces, &mut saved)?;
     if on_servers.len() == traces.len() {
-        return Ok(failing_if(
+        return Ok(fail_if_violated(
             &violated,
             servers::replay(&on_servers, Path::new(DIVERGENCE_FILE))?,
         ));
     }
-    let mistakes = match is_from_file && binary.is_none() && traces.len() < GENERATED_MIN {
-        true => endings::with_mistakes(&traces, &data_dir.join("mistakes"))?,
+    let mistakes = match is_from_file && binary.is_none() && traces.len() < GENERATED_TRACES_MIN {
+        true => endings::describe_mutant_replays(&traces, &data_dir.join("mistakes"))?,
         false => Vec::new(),
     };
     let ends = [&mistakes[..], &violated].concat();
@@ -158,7 +158,8 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
     let started = Instant::now();
     let progress = ParallelProgress::new(traces.len(), "traces");
     // Run up to two clusters per core, because a node often waits for its own threads.
-    let clusters = machine::clusters(2 * threads(), files, free_bytes(data_dir).unwrap_or(u64::MAX));
+    let clusters =
+        machine::concurrent_clusters(2 * threads(), files, free_bytes(data_dir).unwrap_or(u64::MAX));
     let replayed = harness::replay_on(binary, &traces, data_dir, clusters, |done| progress.show(done));
     progress.clear();
     let coverage = match replayed {
@@ -170,12 +171,12 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
                     divergence.step, divergence.action
                 );
             }
-            let mut part = diverged(binary, &traces, &divergence, data_dir, &text)?;
+            let mut part = report_divergence(binary, &traces, &divergence, data_dir, &text)?;
             part.json["counterexamples"] = json!(ends);
             return Ok(part);
         }
     };
-    let mut part = result(&suites, &coverage, started.elapsed(), is_whole, report);
+    let mut part = summarize_replay(&suites, &coverage, started.elapsed(), is_whole, report);
     if traces.iter().any(|trace| trace.mutant.is_some()) {
         text += "Correct nodes take the same steps: the mistake is in nothing that a replay asks them.\n";
     }
@@ -198,7 +199,7 @@ pub fn replay(selection: TraceSelection, data_dir: &Path, report: &mut Report) -
     }
     part.text.insert_str(0, &text);
     part.json["counterexamples"] = json!(ends);
-    Ok(failing_if(&violated, part))
+    Ok(fail_if_violated(&violated, part))
 }
 
 /// Prints a note for each file in `folder` that is not read. The folder may hold pictures and notes, but a
@@ -218,7 +219,7 @@ fn name_skipped_files(folder: &Path) -> anyhow::Result<()> {
 }
 
 /// Makes `part` fail if the model has `violated` a property, even though the nodes agree with the model.
-fn failing_if(violated: &[String], mut part: Part) -> Part {
+fn fail_if_violated(violated: &[String], mut part: Part) -> Part {
     if part.holds && !violated.is_empty() {
         part.holds = false;
         part.summary = format!("VIOLATED at the end of {}", counted(violated.len(), "trace"));
@@ -256,7 +257,7 @@ fn server_traces(
 
 /// Describes the property that the trace with this number was found for, unless it only leads to a wanted
 /// state. The nodes take the trace's steps, but evaluate no expression.
-fn claim((number, Claimed { trace, claim }): (usize, &Claimed)) -> Option<String> {
+fn describe_claim((number, Claimed { trace, claim }): (usize, &Claimed)) -> Option<String> {
     let question = (claim.question.as_ref()).filter(|it| !matches!(it, Question::Find(_)))?;
     let mut text = format!("Trace {number} was found for the property: {question}.");
     for step in 1..=trace.steps.len() + 1 {
@@ -267,7 +268,7 @@ fn claim((number, Claimed { trace, claim }): (usize, &Claimed)) -> Option<String
 }
 
 /// Shrinks the one of `traces` that diverges, and saves it. The text of the returned part begins with `text`.
-pub fn diverged(
+pub fn report_divergence(
     binary: Option<&Path>,
     traces: &[Trace],
     divergence: &Divergence,
@@ -305,12 +306,12 @@ fn counted_scopes(traces: &[Trace]) -> anyhow::Result<Vec<Scope>> {
     for (name, traces) in by_scope {
         let scope =
             scopes::find(name).with_context(|| format!("a trace names the unknown scope {name:?}"))?;
-        counted.extend((REPLAYED.contains(&name) || traces >= GENERATED_MIN).then_some(scope));
+        counted.extend((REPLAYED_SCOPES.contains(&name) || traces >= GENERATED_TRACES_MIN).then_some(scope));
     }
     Ok(counted)
 }
 
-fn result(
+fn summarize_replay(
     suites: &[(&'static str, Suite)],
     coverage: &Coverage,
     took: Duration,
@@ -419,7 +420,7 @@ mod tests {
             action: String::new(),
             mismatch,
         };
-        let error = diverged(None, &[], &divergence, Path::new("."), "")
+        let error = report_divergence(None, &[], &divergence, Path::new("."), "")
             .err()
             .unwrap();
         assert!(
@@ -439,7 +440,7 @@ mod tests {
         let result = |is_whole, traces| {
             let (mut coverage, report) = (Coverage::default(), &mut Report::default());
             coverage.traces = traces;
-            result(&suites, &coverage, Duration::ZERO, is_whole, report)
+            summarize_replay(&suites, &coverage, Duration::ZERO, is_whole, report)
         };
         let whole = result(true, 1);
         assert!(!whole.holds, "{}", whole.text);

@@ -5,7 +5,7 @@ use katakv_model_ui::diagram::{self, TraceSteps};
 use katakv_simulation::replay::Divergence;
 
 /// How many of the last recorded steps are drawn.
-const STEPS: usize = 60;
+const DRAWN_STEPS_MAX: usize = 60;
 
 /// Shows what is wrong, the faults, the model's steps, the replicas' last steps, and the whole timeline.
 pub fn page(trace: &Trace, divergence: &Divergence) -> String {
@@ -24,7 +24,7 @@ pub fn page(trace: &Trace, divergence: &Divergence) -> String {
     page.extend(of_model.map(|steps| drawn("The model's trace", steps)));
     page.extend(
         divergence
-            .last_steps(STEPS)
+            .last_steps(DRAWN_STEPS_MAX)
             .map(|steps| drawn("The replicas' last steps", steps)),
     );
     page + &text("Faults, server steps and client operations", &divergence.timeline)

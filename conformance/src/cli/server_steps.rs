@@ -1,6 +1,6 @@
 //! The second half of `replay`: some traces again, with the server's own steps between the model's.
 
-use super::args::{REPLAYED, TraceSelection};
+use super::args::{REPLAYED_SCOPES, TraceSelection};
 use super::model::threads;
 use super::part::{Part, counted, next_steps, number};
 use crate::machine::{self, ensure_no_trouble};
@@ -20,7 +20,7 @@ use std::time::Instant;
 
 /// For every this many traces of the plain replay, one is replayed with server steps, and one long walk is
 /// added.
-const ONE_OF: usize = 500;
+const TRACES_PER_SAMPLE: usize = 500;
 
 /// Chooses what to replay with server steps, given the `traces` of the plain replay and the schedules of their file.
 pub fn schedules(
@@ -36,10 +36,10 @@ pub fn schedules(
         );
         return Ok(saved);
     }
-    let count = traces.len().div_ceil(ONE_OF);
+    let count = traces.len().div_ceil(TRACES_PER_SAMPLE);
     let correct = Vec::from_iter(traces.iter().filter(|trace| trace.mutant.is_none()));
     let mut chosen = Vec::from_iter(sample(correct, count).map(|(_, trace)| trace.clone()));
-    chosen.extend(walks(selection, count).map(walk));
+    chosen.extend(walk_numbers(selection, count).map(walk));
     saved
         .into_iter()
         .map(Ok)
@@ -49,13 +49,13 @@ pub fn schedules(
 
 /// The numbers of at least `count` long walks. The walks have their own bounds, so a replay of particular scopes,
 /// bounds or traces gets none. With `--guarantee`, the scopes are still the default ones.
-fn walks(selection: &TraceSelection, count: usize) -> impl Iterator<Item = u64> {
+fn walk_numbers(selection: &TraceSelection, count: usize) -> impl Iterator<Item = u64> {
     let names_guarantee = selection
         .scopes
         .iter()
         .any(|name| Guarantee::in_place_of_scope(name).is_some());
     let is_narrowed = selection.traces.is_some() || selection.trace.is_some() || !selection.with.is_empty();
-    let has_walks = (names_guarantee || selection.scopes == REPLAYED) && !is_narrowed;
+    let has_walks = (names_guarantee || selection.scopes == REPLAYED_SCOPES) && !is_narrowed;
     let first = selection.shard.map_or(0, |shard| shard.first_walk(0));
     (first..).take(if has_walks { count.max(WALKS as usize) } else { 0 })
 }
@@ -159,7 +159,7 @@ mod tests {
             let command = TraceSelection::augment_args(clap::Command::new("replay"));
             let selection =
                 TraceSelection::from_arg_matches(&command.get_matches_from(line.split(' '))).unwrap();
-            walks(&selection, 1).count() as u64
+            walk_numbers(&selection, 1).count() as u64
         };
         for line in [
             "replay",

@@ -40,7 +40,7 @@ pub fn replay(traces: &[ServerTrace], file: &Path) -> anyhow::Result<Part> {
         match verdict.with_context(|| format!("trace {number}"))? {
             Verdict::Passed => steps += traces[number].trace.steps.len(),
             Verdict::NotFollowed(reason) => skipped.push(reason),
-            Verdict::Diverged(divergence) => return diverged(&traces[number], &divergence, file),
+            Verdict::Diverged(divergence) => return report_divergence(&traces[number], &divergence, file),
         }
     }
     let passed = traces.len() - skipped.len();
@@ -54,18 +54,18 @@ pub fn replay(traces: &[ServerTrace], file: &Path) -> anyhow::Result<Part> {
     if !skipped.is_empty() {
         summary += "\nThe servers could NOT follow the others. Replay those without --servers:";
     }
-    let reasons = count(skipped);
+    let reasons = count_skip_reasons(skipped);
     Ok(Part {
-        text: format!("{summary}\n{}", lines(&reasons)),
+        text: format!("{summary}\n{}", skip_counts_text(&reasons)),
         summary,
         holds: passed > 0,
-        json: json!({"engine": "servers", "traces": passed, "steps": steps, "not_followed": json(&reasons), "seconds": seconds}),
+        json: json!({"engine": "servers", "traces": passed, "steps": steps, "not_followed": skip_counts_json(&reasons), "seconds": seconds}),
         ..Part::default()
     })
 }
 
 /// How many traces were skipped for each reason.
-pub fn count(skipped: impl IntoIterator<Item = SkipReason>) -> BTreeMap<SkipReason, usize> {
+pub fn count_skip_reasons(skipped: impl IntoIterator<Item = SkipReason>) -> BTreeMap<SkipReason, usize> {
     let mut counts = BTreeMap::new();
     for reason in skipped {
         *counts.entry(reason).or_default() += 1;
@@ -74,7 +74,7 @@ pub fn count(skipped: impl IntoIterator<Item = SkipReason>) -> BTreeMap<SkipReas
 }
 
 /// The counts as a JSON object. Each reason's key is the text that it had in release 0.8.0.
-pub fn json(counts: &BTreeMap<SkipReason, usize>) -> Value {
+pub fn skip_counts_json(counts: &BTreeMap<SkipReason, usize>) -> Value {
     let key = |reason: &SkipReason| match reason {
         SkipReason::NeedlessInput => {
             "a server gives its replica no late timeout, and the time only when a key is due".to_owned()
@@ -84,14 +84,14 @@ pub fn json(counts: &BTreeMap<SkipReason, usize>) -> Value {
     Value::from_iter(counts.iter().map(|(reason, traces)| (key(reason), *traces)))
 }
 
-pub fn lines(counts: &BTreeMap<SkipReason, usize>) -> String {
+pub fn skip_counts_text(counts: &BTreeMap<SkipReason, usize>) -> String {
     counts
         .iter()
         .map(|(reason, traces)| format!("{traces:>7}  {reason}\n"))
         .collect()
 }
 
-fn diverged(trace: &ServerTrace, divergence: &Divergence, file: &Path) -> anyhow::Result<Part> {
+fn report_divergence(trace: &ServerTrace, divergence: &Divergence, file: &Path) -> anyhow::Result<Part> {
     let found = format!(
         "model and whole servers diverge in `{}`: {divergence}",
         trace.trace.scope
@@ -154,7 +154,7 @@ mod tests {
         };
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("divergence.json");
-        let part = diverged(&trace, &divergence, &file).unwrap();
+        let part = report_divergence(&trace, &divergence, &file).unwrap();
         for said in [
             "To repeat it: katakv-conformance replay --traces",
             "divergence.html",
@@ -182,7 +182,7 @@ mod tests {
         assert!(part.text.contains("diverge: step 1, "), "{}", part.text);
         divergence.step = 0;
         let empty = ServerTrace::of(Trace::new("server", None, Vec::new()));
-        let part = diverged(&empty, &divergence, &file).unwrap();
+        let part = report_divergence(&empty, &divergence, &file).unwrap();
         let said = part.summary + &part.text;
         assert!(!said.contains("step 0"), "{said}");
     }

@@ -8,13 +8,13 @@ use katakv_model_search::check::Verdict;
 use serde_json::{Value, json};
 
 /// The result of searching one model of the server's rules.
-pub struct Searched {
+pub struct SearchResult {
     pub subject: Subject,
     pub outcome: Outcome,
 }
 
 /// Searches every state of the guarantee's model, if it has one.
-pub fn search(guarantee: &Guarantee) -> Option<Searched> {
+pub fn search(guarantee: &Guarantee) -> Option<SearchResult> {
     let subject = Subject::ALL
         .into_iter()
         .find(|it| it.guarantee() == guarantee.name)?;
@@ -23,10 +23,10 @@ pub fn search(guarantee: &Guarantee) -> Option<Searched> {
         progress.show(|| format!("{}: {} states", subject.description(), number(states)));
     });
     progress.clear();
-    Some(Searched { subject, outcome })
+    Some(SearchResult { subject, outcome })
 }
 
-impl Searched {
+impl SearchResult {
     pub fn verdict(&self) -> Verdict {
         self.outcome
             .finding

@@ -61,7 +61,7 @@ pub fn simulate(selection: &SeedSelection) -> anyhow::Result<Part> {
 }
 
 /// Runs the `seeds`, with all faults.
-pub fn simulate_some(seeds: RangeInclusive<u64>, compared: Option<&[Scope]>) -> anyhow::Result<Part> {
+pub fn simulate_seeds(seeds: RangeInclusive<u64>, compared: Option<&[Scope]>) -> anyhow::Result<Part> {
     let left_out = LeftOut::new();
     let findings = search(*seeds.start(), seeds.count() as u64, None, &left_out)?;
     let has_load = findings.operations > OPERATIONS_MIN * findings.runs;

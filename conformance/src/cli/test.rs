@@ -1,6 +1,6 @@
 //! `test`: any program as a replica, stage by stage.
 
-use super::promises::{Promises, Shared};
+use super::promises::{Promises, SharedFlags};
 use katakv_blackbox::{Cases, Failure, Program, Stage};
 use katakv_model_process::terminal::{ParallelProgress, note, say};
 use katakv_model_process::text::grouped;
@@ -88,7 +88,7 @@ impl Test {
     /// Runs the command `test`, and returns whether it passes.
     pub(super) fn run(&self, junit: Option<&Path>) -> anyhow::Result<bool> {
         if self.promises.is_chosen() {
-            return self.promises.run(&Shared {
+            return self.promises.run(&SharedFlags {
                 program: self.program(),
                 shard: self.shard.unwrap_or(Shard::first(1)),
                 output: &self.output,
@@ -104,7 +104,7 @@ impl Test {
             let name = stage.name().to_owned();
             let mut result = json!({"stage": name, "result": "not run", "failure": null});
             let (verdict, text) = match holds {
-                true => self.stage(stage, &mut result).inspect_err(|error| {
+                true => self.run_stage(stage, &mut result).inspect_err(|error| {
                     self.print_json(&json!({"holds": false, "error": format!("{error:#}")}));
                 })?,
                 false => (Verdict::NotExhausted, "not run".to_owned()),
@@ -137,7 +137,7 @@ impl Test {
         }
     }
 
-    fn stage(&self, stage: Stage, result: &mut Value) -> anyhow::Result<(Verdict, String)> {
+    fn run_stage(&self, stage: Stage, result: &mut Value) -> anyhow::Result<(Verdict, String)> {
         let started = Instant::now();
         let cases = Cases::of(stage).shard(self.shard.unwrap_or(Shard::first(1)))?;
         let sizes = [

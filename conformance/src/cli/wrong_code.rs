@@ -19,17 +19,19 @@ pub fn bugs(only: &[String], shard: Option<Shard>) -> anyhow::Result<Vec<&'stati
 }
 
 /// Runs `katakv-mutate` with the arguments of this process. Returns whether it succeeds.
-pub(super) fn pass_on() -> anyhow::Result<bool> {
-    let status = tool(sources())?.args(std::env::args_os().skip(1)).status();
+pub(super) fn delegate_to_mutate() -> anyhow::Result<bool> {
+    let status = mutate_command(source_dir())?
+        .args(std::env::args_os().skip(1))
+        .status();
     Ok(status.context(NO_CARGO)?.success())
 }
 
 /// Where this crate was built from.
-fn sources() -> &'static Path {
+fn source_dir() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
-fn tool(sources: &Path) -> anyhow::Result<Command> {
+fn mutate_command(sources: &Path) -> anyhow::Result<Command> {
     ensure!(
         sources.join("mutate/Cargo.toml").is_file(),
         "this command needs the sources, and they are not in {}. Run it in a clone of the repository, after \
@@ -63,8 +65,8 @@ mod tests {
     #[test]
     fn without_the_sources_it_says_that_it_needs_them() {
         let empty = tempfile::tempdir().unwrap();
-        let error = tool(empty.path()).unwrap_err().to_string();
+        let error = mutate_command(empty.path()).unwrap_err().to_string();
         assert!(error.contains("needs the sources"), "{error}");
-        assert!(tool(sources()).is_ok());
+        assert!(mutate_command(source_dir()).is_ok());
     }
 }

@@ -32,7 +32,7 @@ pub fn run(
         anyhow::Ok(unavailable_ms)
     })?;
     processes.stop()?;
-    let report = validate(&processes.record()).context("the recording is not valid")?;
+    let report = validate(&processes.event_log_dir()).context("the recording is not valid")?;
     Ok((unavailable_ms, report))
 }
 

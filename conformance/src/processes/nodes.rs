@@ -20,7 +20,7 @@ pub struct Processes {
 impl Processes {
     /// Starts three nodes below `data_dir`, on free ports.
     pub fn start(data_dir: &Path, checkpoint_bytes: u64) -> anyhow::Result<Processes> {
-        crate::machine::allow_open_files();
+        crate::machine::raise_open_file_limit();
         let mut processes = Processes {
             nodes: LocalNodes::new(data_dir).context("no free port on loopback")?,
             checkpoint_bytes,
@@ -39,13 +39,13 @@ impl Processes {
             id,
             addresses: self.nodes.addresses,
             data: self.nodes.data(id),
-            record: self.record(),
+            record: self.event_log_dir(),
             checkpoint_bytes: self.checkpoint_bytes,
         }
     }
 
     /// The directory of the event logs.
-    pub fn record(&self) -> PathBuf {
+    pub fn event_log_dir(&self) -> PathBuf {
         self.nodes.dir.join("record")
     }
 
@@ -79,7 +79,7 @@ impl Processes {
         let config = self.node(id).config();
         fs::remove_dir_all(&config.data).context("cannot remove a node's disk")?;
         // Every start adds an event log, so no rebuild had this id before.
-        let rebuild_id = fs::read_dir(self.record())?.count() as u64;
+        let rebuild_id = fs::read_dir(self.event_log_dir())?.count() as u64;
         Driver::rebuild(&config.data, config.driver(), rebuild_id).context("cannot rebuild a node")?;
         Ok(())
     }

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 
 /// The scopes whose every edge is replayed by default: crashes, a failover, compaction with snapshots, and
 /// TTLs.
-pub const REPLAYED: [&str; 8] = [
+pub const REPLAYED_SCOPES: [&str; 8] = [
     "tiny",
     "takeover",
     "compaction",
@@ -22,7 +22,7 @@ pub const REPLAYED: [&str; 8] = [
 
 /// The scopes that recorded steps are compared with, besides the replayed ones. They add leadership
 /// transfers, linearizable reads and lost disks.
-pub const COMPARED: [&str; 3] = ["transfer", "reads", "rebuild-damage"];
+pub const COMPARED_SCOPES: [&str; 3] = ["transfer", "reads", "rebuild-damage"];
 
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub struct JobFlags {
@@ -50,13 +50,13 @@ pub struct Output {
 
 /// The flags that select traces other than the generated tests. Flags that require `--generated` must also
 /// conflict with these, or clap would drop that requirement when one of these is given.
-const NOT_GENERATED: [&str; 6] = ["scopes", "with", "traces", "expect", "trace", "servers"];
+const OTHER_TRACE_FLAGS: [&str; 6] = ["scopes", "with", "traces", "expect", "trace", "servers"];
 
 /// Which traces are replayed.
 #[derive(Debug, Default, clap::Args)]
 pub struct TraceSelection {
     /// Replay every edge of these scopes: names, or TOML files. The name of a guarantee stands for its own scopes.
-    #[arg(value_name = "SCOPE", value_parser = scope_name, default_values = REPLAYED)]
+    #[arg(value_name = "SCOPE", value_parser = scope_name, default_values = REPLAYED_SCOPES)]
     pub scopes: Vec<String>,
     /// Replay every edge of this guarantee's own scopes: replication, failover or read-your-writes. To replay a
     /// scope that the guarantees share, name it.
@@ -90,16 +90,16 @@ pub struct TraceSelection {
     /// Run the generated tests of the guarantees, or those that have TEXT in their names. --data keeps only the
     /// files of a test that fails on Lockstep.
     #[arg(long, value_name = "TEXT", num_args = 0..=1, default_missing_value = "")]
-    #[arg(conflicts_with_all = NOT_GENERATED)]
+    #[arg(conflicts_with_all = OTHER_TRACE_FLAGS)]
     pub generated: Option<String>,
     /// In place of the usual tests, run outages that cover every feasible pair of fault, work and workload.
-    #[arg(long, requires = "generated", conflicts_with_all = NOT_GENERATED, conflicts_with = "binary")]
+    #[arg(long, requires = "generated", conflicts_with_all = OTHER_TRACE_FLAGS, conflicts_with = "binary")]
     pub all_pairs: bool,
     /// Run nothing, and print the names of the generated tests.
-    #[arg(long, requires = "generated", conflicts_with_all = NOT_GENERATED)]
+    #[arg(long, requires = "generated", conflicts_with_all = OTHER_TRACE_FLAGS)]
     pub list: bool,
     /// Run the remaining generated tests after one has failed. Only the first failure is shortened and saved.
-    #[arg(long, requires = "generated", conflicts_with_all = NOT_GENERATED)]
+    #[arg(long, requires = "generated", conflicts_with_all = OTHER_TRACE_FLAGS)]
     pub keep_going: bool,
 }
 
@@ -130,7 +130,7 @@ pub struct Excerpt {
     #[arg(long, value_name = "N", default_value_t = 30, value_parser = clap::value_parser!(u16).range(1..=1000))]
     pub steps: u16,
     /// Draw them, too: .svg for the picture, .html for a page with the state after each step.
-    #[arg(long, short, value_name = "FILE", value_parser = svg_or_html)]
+    #[arg(long, short, value_name = "FILE", value_parser = parse_svg_or_html_path)]
     pub output: Option<PathBuf>,
 }
 
@@ -163,10 +163,10 @@ pub struct SeedSelection {
     #[arg(long, conflicts_with_all = ["seeds", "first", "shard"])]
     pub seed: Option<Seed>,
     /// Draw that one, too.
-    #[arg(long, value_name = "FILE.svg", requires = "seed", value_parser = svg)]
+    #[arg(long, value_name = "FILE.svg", requires = "seed", value_parser = parse_svg_path)]
     pub picture: Option<PathBuf>,
     /// Compare the nodes' steps with these scopes, besides the replayed ones.
-    #[arg(long = "scope", value_name = "SCOPE", value_parser = scope, default_values = COMPARED, conflicts_with = "seed")]
+    #[arg(long = "scope", value_name = "SCOPE", value_parser = scope, default_values = COMPARED_SCOPES, conflicts_with = "seed")]
     pub scopes: Vec<Scope>,
     /// Leave out a kind of fault, or a part of one seed: a fault (3), a phase of a Y or B seed (3), or a
     /// client (c4). Separate several by commas. A part that the seed does not have changes nothing.
@@ -174,7 +174,7 @@ pub struct SeedSelection {
     pub without: Vec<Part>,
 }
 
-fn svg(name: &str) -> Result<PathBuf, &'static str> {
+fn parse_svg_path(name: &str) -> Result<PathBuf, &'static str> {
     let path = PathBuf::from(name);
     match path.extension().is_some_and(|extension| extension == "svg") {
         true => Ok(path),
@@ -182,7 +182,7 @@ fn svg(name: &str) -> Result<PathBuf, &'static str> {
     }
 }
 
-fn svg_or_html(name: &str) -> Result<PathBuf, &'static str> {
+fn parse_svg_or_html_path(name: &str) -> Result<PathBuf, &'static str> {
     match name.ends_with(".svg") || name.ends_with(".html") {
         true => Ok(name.into()),
         false => Err("the name must end in .svg or .html"),

@@ -2,7 +2,9 @@
 
 mod groups;
 
-pub use groups::{COMPARED, Excerpt, Expected, JobFlags, Output, REPLAYED, SeedSelection, TraceSelection};
+pub use groups::{
+    COMPARED_SCOPES, Excerpt, Expected, JobFlags, Output, REPLAYED_SCOPES, SeedSelection, TraceSelection,
+};
 
 use crate::seeded_bugs::layers::Layer;
 use clap::builder::ArgPredicate;
@@ -24,7 +26,7 @@ pub(super) const GROUPS: [(&str, &[&str]); 5] = [
 ];
 
 /// The commands for those who change KataKV itself.
-pub(super) const FOR_CONTRIBUTORS: [&str; 2] = ["matrix", "mutate"];
+pub(super) const CONTRIBUTOR_COMMANDS: [&str; 2] = ["matrix", "mutate"];
 
 const EXAMPLES: &str = "\
 Without a command, this program runs the main job. It checks each guarantee in the model and on the real code, \
@@ -157,7 +159,7 @@ JSON:
         /// The directory that `katakv serve --record DIR` was given.
         dir: PathBuf,
         /// Compare the recorded steps with these scopes, besides the replayed ones.
-        #[arg(long = "scope", value_name = "SCOPE", value_parser = scope, default_values = COMPARED)]
+        #[arg(long = "scope", value_name = "SCOPE", value_parser = scope, default_values = COMPARED_SCOPES)]
         scopes: Vec<Scope>,
         /// Print JSON.
         #[arg(long)]
@@ -249,7 +251,7 @@ JSON:
     /// recording.
     Lifecycle {
         /// Compare the recorded steps with these scopes, besides the replayed ones.
-        #[arg(long = "scope", value_name = "SCOPE", value_parser = scope, default_values = COMPARED)]
+        #[arg(long = "scope", value_name = "SCOPE", value_parser = scope, default_values = COMPARED_SCOPES)]
         scopes: Vec<Scope>,
         #[command(flatten)]
         output: Output,

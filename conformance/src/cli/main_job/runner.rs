@@ -1,6 +1,6 @@
 //! Runs the parts of the main job, and collects their results.
 
-use super::{MIX, NO_PROOF, verdict};
+use super::{MIX_PART, NO_PROOF_REASON, verdict};
 use crate::cli::args::JobFlags;
 use crate::cli::guarantee::Verdicts;
 use crate::cli::part::Part;
@@ -45,7 +45,7 @@ impl Task {
 }
 
 /// A part that has run.
-pub(super) struct Finished {
+pub(super) struct FinishedPart {
     pub(super) result: PartResult,
     pub(super) brief: String,
     pub(super) text: String,
@@ -59,7 +59,7 @@ pub(super) struct Finished {
 pub(super) struct Runner {
     pub(super) flags: JobFlags,
     pub(super) report: Report,
-    pub(super) finished: Vec<Finished>,
+    pub(super) finished: Vec<FinishedPart>,
     pub(super) guarantees: Vec<Verdicts>,
 }
 
@@ -104,7 +104,7 @@ impl Runner {
             summary: part.summary,
             left_out: task.left_out.clone(),
         };
-        let finished = Finished {
+        let finished = FinishedPart {
             result,
             brief: part.brief,
             text: part.text,
@@ -113,7 +113,7 @@ impl Runner {
             cases,
         };
         // Print with one call, so that the other thread prints nothing in between.
-        self.print(&verdict::of_part(&task, &finished, self.flags.verbose));
+        self.print(&verdict::part_result_text(&task, &finished, self.flags.verbose));
         self.finished.push(finished);
     }
 
@@ -139,9 +139,10 @@ impl Runner {
                     .map(|it| ((*it).to_owned(), report.scope.name)),
             );
         }
-        for part in self.finished.iter().filter(|part| part.result.name == MIX) {
+        for part in self.finished.iter().filter(|part| part.result.name == MIX_PART) {
             let findings = part.details["findings"].as_array().into_iter().flatten();
-            violations.extend(findings.filter_map(|it| Some((it["property"].as_str()?.to_owned(), MIX))));
+            violations
+                .extend(findings.filter_map(|it| Some((it["property"].as_str()?.to_owned(), MIX_PART))));
         }
         violations
     }
@@ -158,10 +159,10 @@ impl Runner {
             for row in self.guarantees.iter_mut().filter(|row| row.name == *name) {
                 row.safety = format!("VIOLATED in {place}");
             }
-            let has_held = |part: &&mut Finished| part.result.name == *name && part.result.holds;
+            let has_held = |part: &&mut FinishedPart| part.result.name == *name && part.result.holds;
             if let Some(part) = self.finished.iter_mut().find(has_held) {
                 let why = format!("The guarantee {name} is VIOLATED: “{property}” does not hold in {place}.");
-                part.withdraw(&why);
+                part.mark_failed(&why);
                 self.print(&format!("\n{why}"));
             }
         }
@@ -178,7 +179,7 @@ impl Runner {
         let holds = self.finished.iter().all(|part| part.result.holds);
         let json = json!({
             "holds": holds,
-            "parts": Vec::from_iter(self.finished.iter().map(Finished::json)),
+            "parts": Vec::from_iter(self.finished.iter().map(FinishedPart::json)),
             "proof_was_run": has_proof,
         });
         let mut cases = Vec::new();
@@ -189,11 +190,11 @@ impl Runner {
         if !has_proof {
             self.report
                 .texts
-                .push(("Not run".to_owned(), NO_PROOF.to_owned()));
+                .push(("Not run".to_owned(), NO_PROOF_REASON.to_owned()));
             cases.push(Case::new(
                 "prove",
                 Verdict::NotExhausted,
-                format!("not run: {NO_PROOF}"),
+                format!("not run: {NO_PROOF_REASON}"),
             ));
         }
         if self.flags.json {
@@ -216,9 +217,9 @@ impl Runner {
     }
 }
 
-impl Finished {
+impl FinishedPart {
     /// Turns the result into a failure. The details stay, because they are about the part's own searches.
-    fn withdraw(&mut self, why: &str) {
+    fn mark_failed(&mut self, why: &str) {
         self.result.holds = false;
         self.result.summary = why.to_owned();
         for case in self.cases.iter_mut().filter(|case| case.name == self.result.name) {

@@ -1,5 +1,5 @@
-use super::runner::Finished;
-use super::verdict::{conclusion, of_part};
+use super::runner::FinishedPart;
+use super::verdict::{conclusion, part_result_text};
 use super::*;
 use crate::machine::Failure;
 use crate::seeded_bugs::catalog::ALL;
@@ -19,8 +19,9 @@ fn runner(is_long: bool) -> Runner {
 
 /// The lines and the conclusion of what `job` has run.
 fn text(job: Runner, has_proof: bool) -> String {
-    let line =
-        |part: &Finished| of_part(&Task::non_exhaustive(part.result.name, "Something."), part, false) + "\n";
+    let line = |part: &FinishedPart| {
+        part_result_text(&Task::non_exhaustive(part.result.name, "Something."), part, false) + "\n"
+    };
     let lines = String::from_iter(job.finished.iter().map(line));
     let parts = Vec::from_iter(job.finished.into_iter().map(|part| part.result));
     lines + &conclusion(&job.guarantees, &parts, job.flags.long, has_proof)
@@ -50,21 +51,21 @@ fn a_part_has_one_line_unless_it_fails_or_is_to_be_explained() {
     let [sample, search] =
         [Task::non_exhaustive, Task::exhaustive].map(|task| task("simulate", "Something."));
     assert_eq!(
-        of_part(&sample, &part, false),
+        part_result_text(&sample, &part, false),
         "simulate          passes    7 s  one run"
     );
     assert_eq!(
-        of_part(&search, &part, false),
+        part_result_text(&search, &part, false),
         "simulate          holds     7 s  one run"
     );
     let explained = "  checked   Something.\n  result    So it went.\n  left out  9 of 10 clusters\n";
     assert_eq!(
-        of_part(&sample, &part, true),
+        part_result_text(&sample, &part, true),
         format!("All of it.\n\nsimulate          passes    7 s\n{explained}")
     );
     part.result.holds = false;
     assert_eq!(
-        of_part(&search, &part, false),
+        part_result_text(&search, &part, false),
         format!("\n== simulate\n\nAll of it.\n\nsimulate          DOES NOT HOLD    7 s\n{explained}")
     );
 }
@@ -132,7 +133,7 @@ fn the_long_run_may_still_leave_out_the_proof_the_syncs_and_the_largest_scopes()
 
     let mut job = runner(true);
     let task = Task {
-        left_out: Some(larger_scopes(&checked_scopes(true))),
+        left_out: Some(skipped_scopes_note(&checked_scopes(true))),
         ..Task::non_exhaustive("check", "")
     };
     job.run(task, |_| part(true));
@@ -189,7 +190,7 @@ fn no_guarantee_holds_whose_property_a_later_part_has_found_violated() {
     assert_eq!(safety(&mut job), ["holds"; 3]);
     job.report.checked[0].violated = vec!["exactly once", "log matching"];
     assert_eq!(safety(&mut job), ["VIOLATED in base", "holds", "holds"]);
-    job.run(Task::non_exhaustive(MIX, ""), |_| {
+    job.run(Task::non_exhaustive(MIX_PART, ""), |_| {
         let json = json!({"findings": [{"property": "no silent loss"}]});
         Ok(Part { json, ..part(false)? })
     });
@@ -216,7 +217,7 @@ fn the_commands_to_try_next_are_those_of_the_readme() {
 
 #[test]
 fn the_page_of_a_run_links_to_the_counterexamples() {
-    let scopes = found(&["heartbeats"]);
+    let scopes = built_in_scopes(&["heartbeats"]);
     let mut job = runner(false);
     job.run(Task::non_exhaustive("check", ""), |report| {
         Ok(model::check(&scopes, report, false))

@@ -1,7 +1,7 @@
 //! The text of the main job. Its reader knows Raft, and has not read the manual.
 
-use super::runner::{Finished, Task};
-use super::{MATRIX, NO_PROOF};
+use super::runner::{FinishedPart, Task};
+use super::{MATRIX_PART, NO_PROOF_REASON};
 use crate::cli::guarantee::{self, Verdicts};
 use crate::machine::SYNCS_NOT_CHECKED;
 use katakv_model_actors::scopes::Guarantee;
@@ -18,12 +18,12 @@ elections, writes and faults. A part \"holds\" if it is exhaustive or proved, an
 ";
 
 /// Defines the further terms that the output of `--verbose` uses.
-pub const BACKGROUND: &str = "\
+pub const VERBOSE_INTRODUCTION: &str = "\
 KataKV replicates by a variant of Raft, and calls a term an epoch. The model runs the servers' own
 protocol code. Below its tables, each part says what it has checked and what came out.
 ";
 
-const NEXT: &str = "\
+const NEXT_STEPS: &str = "\
 Try next:
   cargo run --bin katakv-model -- explore --mutant vote-not-persisted               # watch a bug happen
   cargo run --bin katakv-model -- find crash-and-failover 'n0.commit < n1.commit'   # ask your own question
@@ -31,7 +31,7 @@ Try next:
 ";
 
 /// One line for a part that has passed. A failure, or any part if `is_verbose`, gets its whole text and an explanation.
-pub fn of_part(task: &Task, part: &Finished, is_verbose: bool) -> String {
+pub fn part_result_text(task: &Task, part: &FinishedPart, is_verbose: bool) -> String {
     let result = &part.result;
     let word = match (result.holds, task.is_exhaustive) {
         (true, true) => "holds",
@@ -49,9 +49,14 @@ pub fn of_part(task: &Task, part: &Finished, is_verbose: bool) -> String {
     // With `--verbose`, the title was printed before the part began.
     let mut text = String::from_iter((!is_verbose).then(|| format!("\n{}\n", title(task))));
     text += &format!("{}\n\n{head}\n", part.text.trim_end());
-    text += &hanging("  checked   ", task.checks);
-    text += &hanging("  result    ", &result.summary);
-    text.extend(result.left_out.iter().map(|rest| hanging("  left out  ", rest)));
+    text += &hanging_indent("  checked   ", task.checks);
+    text += &hanging_indent("  result    ", &result.summary);
+    text.extend(
+        result
+            .left_out
+            .iter()
+            .map(|rest| hanging_indent("  left out  ", rest)),
+    );
     text
 }
 
@@ -65,11 +70,11 @@ pub fn conclusion(guarantees: &[Verdicts], parts: &[PartResult], is_long: bool, 
     let mut blocks = Vec::new();
     let verdict = if failed.is_empty() {
         blocks.extend(left_out(parts, has_proof).map(|list| list + &how_to_run_the_rest(parts, is_long)));
-        blocks.push(NEXT.to_owned());
+        blocks.push(NEXT_STEPS.to_owned());
         "No part has failed. `cargo run -- --verbose` explains each one.\n".to_owned()
     } else {
         blocks.extend(left_out(parts, has_proof));
-        failures(&failed)
+        failure_summary(&failed)
     };
     blocks.extend([table(guarantees), verdict]);
     format!("\n{}", blocks.join("\n").trim_end())
@@ -88,7 +93,7 @@ fn table(guarantees: &[Verdicts]) -> String {
     table.to_string()
 }
 
-fn failures(failed: &[&PartResult]) -> String {
+fn failure_summary(failed: &[&PartResult]) -> String {
     let is_trouble = |part: &&PartResult| part.summary.starts_with(PartResult::TROUBLE);
     let outcome = if failed.iter().all(is_trouble) {
         "NOT everything could run on this machine"
@@ -96,7 +101,7 @@ fn failures(failed: &[&PartResult]) -> String {
         "NOT everything holds"
     };
     let names = Vec::from_iter(failed.iter().map(|part| part.name)).join(", ");
-    hanging("", &format!("{outcome}. See above for: {names}."))
+    hanging_indent("", &format!("{outcome}. See above for: {names}."))
 }
 
 fn is_guarantee(part: &PartResult) -> bool {
@@ -115,11 +120,11 @@ fn left_out(parts: &[PartResult], has_proof: bool) -> Option<String> {
         }
     }
     if !has_proof {
-        rests.push(("prove", NO_PROOF));
+        rests.push(("prove", NO_PROOF_REASON));
     }
     let lines = rests
         .iter()
-        .map(|(name, rest)| hanging(&format!("  {name:<12}"), rest));
+        .map(|(name, rest)| hanging_indent(&format!("  {name:<12}"), rest));
     (!rests.is_empty()).then(|| format!("Left out:\n{}", String::from_iter(lines)))
 }
 
@@ -141,7 +146,7 @@ fn how_to_run_the_rest(parts: &[PartResult], is_long: bool) -> String {
             "-- replay --guarantee NAME",
             "every transition of its own scopes",
         ),
-        (has_rest(MATRIX), "-- matrix", "all seeded bugs"),
+        (has_rest(MATRIX_PART), "-- matrix", "all seeded bugs"),
     ];
     let mut text = String::new();
     for (_, command, runs) in commands.iter().filter(|(is_useful, ..)| *is_useful) {
@@ -152,7 +157,7 @@ fn how_to_run_the_rest(parts: &[PartResult], is_long: bool) -> String {
 }
 
 /// Formats `text` after `head` with a hanging indent, in lines of at most [`COLUMNS`] characters.
-fn hanging(head: &str, text: &str) -> String {
+fn hanging_indent(head: &str, text: &str) -> String {
     let lines = Vec::from_iter(text.lines().flat_map(|line| wrap(line, COLUMNS - head.len())));
     format!("{head}{}\n", lines.join(&format!("\n{}", " ".repeat(head.len()))))
 }

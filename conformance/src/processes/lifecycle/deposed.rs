@@ -31,7 +31,7 @@ pub async fn lone_leader(processes: &mut Processes) -> anyhow::Result<EntryId> {
     let (leader, at) = write_to_lone_leader(processes, &mut session).await?;
     tokio::time::sleep(RECORDING_DELAY).await;
     processes.nodes.kill(leader);
-    for node in others(leader) {
+    for node in other_nodes(leader) {
         processes.restart(node)?;
     }
     let client = processes.client(with_long_timeout(ReadPreference::Follower));
@@ -90,7 +90,7 @@ pub async fn paused_leader(processes: &mut Processes) -> anyhow::Result<NodeId> 
     Ok(leader)
 }
 
-fn others(leader: NodeId) -> impl Iterator<Item = NodeId> {
+fn other_nodes(leader: NodeId) -> impl Iterator<Item = NodeId> {
     node_ids().filter(move |node| *node != leader)
 }
 
@@ -108,13 +108,13 @@ async fn write_to_lone_leader(
     for _ in 0..ATTEMPTS {
         // This registers the client at the partition, and shows who leads it.
         let leader = write(&client, session, KEY, "before").await?.node;
-        for node in others(leader) {
+        for node in other_nodes(leader) {
             processes.stop_one(node)?;
         }
         match client.put(session, KEY, "alone", AckLevel::Leader).await {
             Ok(written) if written.node == leader => return Ok((leader, written.at)),
             _ => {
-                for node in others(leader) {
+                for node in other_nodes(leader) {
                     processes.restart(node)?;
                 }
             }

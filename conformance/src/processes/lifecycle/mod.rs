@@ -34,7 +34,7 @@ pub fn run(data_dir: &Path, mut on_step: impl FnMut(&str)) -> anyhow::Result<Rep
     let mut processes = Processes::start(data_dir, CHECKPOINT_BYTES)?;
     runtime.block_on(run_steps(&mut processes, &mut on_step))?;
     processes.stop()?;
-    let report = validate(&processes.record()).context("the recording is not valid")?;
+    let report = validate(&processes.event_log_dir()).context("the recording is not valid")?;
     ensure!(report.skipped == 0, "some events could not be checked:\n{report}");
     ensure!(
         report.rebuilds == 1 && report.snapshots > 0,
@@ -47,10 +47,10 @@ async fn run_steps(processes: &mut Processes, on_step: &mut impl FnMut(&str)) ->
     requests::exercise_all(processes).await?;
     on_step("a client sends every kind of request, in all partitions");
 
-    let leader = load(processes, WRITES).await?;
+    let leader = run_workload(processes, WRITES).await?;
     on_step(&format!("{CLIENTS} clients write in all partitions"));
     processes.nodes.kill(leader);
-    load(processes, WRITES).await?;
+    run_workload(processes, WRITES).await?;
     processes.restart(leader)?;
     wait_until_caught_up(processes, leader).await?;
     on_step(&format!("kill -9 {leader}: it restarts and catches up"));
@@ -68,19 +68,19 @@ async fn run_steps(processes: &mut Processes, on_step: &mut impl FnMut(&str)) ->
     let lost = NodeId((leader.0 + 1) % REPLICAS as u8);
     processes.nodes.kill(lost);
     processes.rebuild(lost)?;
-    load(processes, WRITES).await?;
+    run_workload(processes, WRITES).await?;
     processes.restart(lost)?;
     wait_until_caught_up(processes, lost).await?;
     on_step(&format!("{lost} loses its disk, and is rebuilt from the others"));
 
     for node in node_ids() {
         processes.stop_one(node)?;
-        load(processes, WRITES / 4).await?;
+        run_workload(processes, WRITES / 4).await?;
         processes.restart(node)?;
         wait_until_caught_up(processes, node).await?;
     }
     on_step("rolling restart: each node transfers leadership, stops and restarts");
-    load(processes, WRITES / 4).await?;
+    run_workload(processes, WRITES / 4).await?;
     Ok(())
 }
 
@@ -103,7 +103,7 @@ fn keys() -> Vec<String> {
 }
 
 /// Clients write and read in all partitions. Returns a node that has acknowledged a last write.
-pub async fn load(processes: &Processes, writes: usize) -> anyhow::Result<NodeId> {
+pub async fn run_workload(processes: &Processes, writes: usize) -> anyhow::Result<NodeId> {
     join_writers(start_writers(processes, writes)).await
 }
 
@@ -173,7 +173,7 @@ async fn wait_until_caught_up(processes: &Processes, node: NodeId) -> anyhow::Re
             started.elapsed() < HANG_TIMEOUT,
             "{node} does not become a voter with all committed entries.\nIts status: {own:?}\nThe commit indexes: {wanted:?}"
         );
-        load(processes, keys().len()).await?;
+        run_workload(processes, keys().len()).await?;
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }
