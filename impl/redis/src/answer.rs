@@ -66,15 +66,18 @@ impl Answer {
     }
 
     /// The memory that this answer takes, if it shares none with others.
-    pub(super) fn bytes(&self) -> usize {
+    pub(super) fn memory_bytes(&self) -> usize {
         size_of::<Answer>()
             + match self {
                 Answer::Bytes(bytes) | Answer::Part(bytes, _) | Answer::Verbatim(_, bytes) => bytes.len(),
                 Answer::Line(text) | Answer::BigNumber(text) | Answer::Failed(Failure { text, .. }) => {
                     text.len()
                 }
-                Answer::List(items) | Answer::Set(items) => items.iter().map(Answer::bytes).sum(),
-                Answer::Map(pairs) => pairs.iter().map(|(key, value)| key.bytes() + value.bytes()).sum(),
+                Answer::List(items) | Answer::Set(items) => items.iter().map(Answer::memory_bytes).sum(),
+                Answer::Map(pairs) => pairs
+                    .iter()
+                    .map(|(key, value)| key.memory_bytes() + value.memory_bytes())
+                    .sum(),
                 _ => 0,
             }
     }
@@ -220,6 +223,6 @@ mod tests {
     #[test]
     fn an_answer_takes_the_memory_of_all_its_parts() {
         let list = Answer::List(vec![Answer::text("abc"), Answer::Line("de".into()), Answer::Null]);
-        assert_eq!(list.bytes(), 4 * size_of::<Answer>() + 5);
+        assert_eq!(list.memory_bytes(), 4 * size_of::<Answer>() + 5);
     }
 }

@@ -13,7 +13,7 @@ use super::outbox::{self, Outbox};
 use super::request::{self, ReadError, Request};
 use crate::answer::Answer;
 use crate::commands::info::GaugeGuard;
-use crate::commands::keyspace::SILENCE_MAX;
+use crate::commands::keyspace::CLIENT_PROBE_INTERVAL;
 use crate::commands::sessions::split_token;
 use crate::commands::state::Connection;
 use futures_util::FutureExt;
@@ -40,7 +40,7 @@ use tokio::task::{unconstrained, yield_now};
 use tokio::time::{Instant, sleep, timeout};
 
 /// How many requests of a connection are executed together.
-const TOGETHER_MAX: usize = 64;
+const BATCH_REQUESTS_MAX: usize = 64;
 
 /// The memory that a part of the output takes besides its bytes.
 const PART_OVERHEAD_BYTES: usize = 128;
@@ -51,8 +51,8 @@ const DISCARDED_BYTES_MAX: u64 = 64 << 20;
 /// How long a probe waits for the TCP reset from a client that has left. The short time applies in a pipeline
 /// that is merely long. The long time applies if the client may well have given up: commands have taken long,
 /// or it has closed its end.
-const RESET_WITHIN: Duration = Duration::from_millis(10);
-const RESET_AFTER_STALL_WITHIN: Duration = Duration::from_millis(200);
+const TCP_RESET_WAIT: Duration = Duration::from_millis(10);
+const TCP_RESET_WAIT_AFTER_STALL: Duration = Duration::from_millis(200);
 
 /// How long a stopping server goes on with a pipeline. Libraries resend an interrupted pipeline as a whole,
 /// so finishing it is better. The time is limited because a client may never pause.
@@ -147,7 +147,7 @@ impl Connection {
             let must_authenticate = self.must_authenticate();
             let read = async {
                 let first = async {
-                    if !has_more && (must_authenticate || !self.has_something_to_lose()) {
+                    if !has_more && (must_authenticate || !self.has_client_state()) {
                         let begun = timeout(gateway.capacity.idle_timeout, reader.fill_buf()).await;
                         begun.map_err(|_| ConnectionError::Idle)??;
                     }
@@ -212,7 +212,7 @@ impl Connection {
             together = if is_large {
                 1
             } else {
-                TOGETHER_MAX.min(2 * together)
+                BATCH_REQUESTS_MAX.min(2 * together)
             };
             let is_last = self.quits || end.is_some();
             // Send the replies to requests that have arrived together in one flush.
@@ -250,12 +250,12 @@ impl Connection {
             if !counts_as_idle {
                 self.place.keep();
             }
-            self.has_unread = outbox.unread() > 0;
+            self.has_unread = outbox.unwritten_bytes() > 0;
             let may_begin = tokens(requests).any(|token| self.may_be_other_user(token));
             if may_begin && self.timeouts.is_some() {
                 Box::pin(self.survey_partitions()).await;
             }
-            if may_begin && silent_since.elapsed() >= SILENCE_MAX {
+            if may_begin && silent_since.elapsed() >= CLIENT_PROBE_INTERVAL {
                 self.probe(outbox, output, reader).await;
                 *silent_since = Instant::now();
             }
@@ -303,7 +303,7 @@ impl Connection {
         let tokens = Vec::from_iter(tokens(requests).map(Option::<&Bytes>::cloned));
         self.is_shared |= tokens.iter().any(Option::is_some);
         let watch = async {
-            sleep(SILENCE_MAX).await;
+            sleep(CLIENT_PROBE_INTERVAL).await;
             let _ = reader.fill_buf().await;
             may_have_left.store(true, Ordering::Relaxed);
             pending().await
@@ -314,7 +314,7 @@ impl Connection {
             never = watch => never,
         };
         let took = began.elapsed();
-        self.has_stalled = took >= SILENCE_MAX;
+        self.has_stalled = took >= CLIENT_PROBE_INTERVAL;
         self.note_timeouts(took, &tokens, &answers);
         answers
     }
@@ -330,9 +330,9 @@ impl Connection {
             Some(Ok([]) | Err(_))
         );
         sleep(if self.has_stalled || has_closed {
-            RESET_AFTER_STALL_WITHIN
+            TCP_RESET_WAIT_AFTER_STALL
         } else {
-            RESET_WITHIN
+            TCP_RESET_WAIT
         })
         .await;
         self.flush(outbox, &mut last, requests).await;
@@ -351,7 +351,7 @@ impl Connection {
         let mut sent = 0;
         while sent < output.len() {
             let rest = &output[sent..];
-            let is_idle = outbox.unread() == 0;
+            let is_idle = outbox.unwritten_bytes() == 0;
             let is_free = is_idle && rest.len() <= FRAME_PART_BYTES;
             let budget = &self.gateway.capacity.unread_replies;
             let memory =

@@ -78,7 +78,7 @@ impl Failure {
 
     /// The error that a script returns. A script has errors only as text, also those of the commands that it has called. This
     /// recovers the codes that the port acts on.
-    pub(super) fn of_script(text: String) -> Failure {
+    pub(super) fn from_script_error(text: String) -> Failure {
         use Code::{BadToken, Denied, Lost, Refused, TryAgain, Unavailable, Unknown};
         let has_code = |code: &Code| text.starts_with(code.text());
         let mut codes = [Refused, Denied, BadToken, Lost, Unavailable, Unknown, TryAgain].into_iter();
@@ -106,7 +106,7 @@ impl Failure {
 
     /// Combines the failures of a command's parts into one error. A loss is reported only once, so the error
     /// lists all losses, followed by the first other failure.
-    pub(super) fn of_parts(failures: Vec<Failure>) -> Option<Failure> {
+    pub(super) fn combine(failures: Vec<Failure>) -> Option<Failure> {
         let (lost, others): (Vec<_>, Vec<_>) = failures.into_iter().partition(Failure::is_lost);
         let reported = lost.into_iter().chain(others.into_iter().next());
         reported.reduce(|all, next| all.followed_by(". Also: ").followed_by(&next.text))
@@ -151,7 +151,7 @@ impl Failure {
     }
 
     /// Adds the advice to set `redis.split_transactions`, for a transaction that does not fit into one entry.
-    pub(super) fn or_split(self) -> Failure {
+    pub(super) fn with_split_advice(self) -> Failure {
         self.followed_by(
             ", or set `redis.split_transactions = true`: then each partition executes its part atomically",
         )
@@ -215,7 +215,7 @@ mod tests {
             Failure::syntax(),
             Error::Invalid("no".into()).into(),
         ] {
-            assert_eq!(Failure::of_script(failure.text.clone()), failure);
+            assert_eq!(Failure::from_script_error(failure.text.clone()), failure);
         }
     }
 }

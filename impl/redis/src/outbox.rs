@@ -23,7 +23,7 @@ use tokio::time::{sleep, timeout};
 const UNREAD_BYTES_MAX: usize = 1 << 20;
 
 /// A client that has read nothing for this long may be busy sending.
-const READS_WITHIN: Duration = Duration::from_millis(10);
+const CLIENT_READ_WAIT: Duration = Duration::from_millis(10);
 
 /// Some bytes of answers, and the memory that they take.
 struct Part {
@@ -82,7 +82,7 @@ impl Outbox {
     }
 
     /// How many queued bytes have not been written yet.
-    pub(super) fn unread(&self) -> usize {
+    pub(super) fn unwritten_bytes(&self) -> usize {
         self.taken - *self.written.borrow()
     }
 
@@ -97,7 +97,7 @@ impl Outbox {
     /// Waits while the client has much left to read, unless it is still sending.
     pub(super) async fn wait_for_client(&mut self, requests: &mut Reader) {
         let mut may_send = true;
-        while self.unread() > UNREAD_BYTES_MAX {
+        while self.unwritten_bytes() > UNREAD_BYTES_MAX {
             let written = *self.written.borrow_and_update();
             let has_read = if self.stalled_at == Some(written) {
                 tokio::select! {
@@ -111,7 +111,7 @@ impl Outbox {
                     }
                     changed = self.written.changed() => changed,
                 }
-            } else if let Ok(changed) = timeout(READS_WITHIN, self.written.changed()).await {
+            } else if let Ok(changed) = timeout(CLIENT_READ_WAIT, self.written.changed()).await {
                 changed
             } else {
                 self.stalled_at = Some(written);

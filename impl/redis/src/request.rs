@@ -25,11 +25,11 @@ const WORD_OVERHEAD_BYTES: usize = 48;
 /// with any configuration.
 const WORDS_MAX: usize = 125_000;
 /// Memory is reserved for this many words at a time.
-const PART_WORDS: usize = FRAME_PART_BYTES / WORD_OVERHEAD_BYTES;
+const WORDS_PER_RESERVATION: usize = FRAME_PART_BYTES / WORD_OVERHEAD_BYTES;
 /// How long a request may be while the client has yet to authenticate.
 const UNAUTHENTICATED_BYTES_MAX: usize = 16 << 10;
 /// A request of up to this length is within every limit.
-const SMALL_BYTES_MAX: usize = 2 << 10;
+const SMALL_REQUEST_BYTES_MAX: usize = 2 << 10;
 
 /// Why no request could be read.
 #[derive(Debug)]
@@ -67,7 +67,7 @@ pub(super) struct Request {
 }
 
 /// The memory that these words take.
-pub(super) fn bytes_of(words: &[Bytes]) -> usize {
+pub(super) fn words_memory_bytes(words: &[Bytes]) -> usize {
     words.iter().map(|word| word.len() + WORD_OVERHEAD_BYTES).sum()
 }
 
@@ -81,14 +81,19 @@ pub(super) async fn read(
     if reader.fill_buf().await?.is_empty() {
         return Ok(None);
     }
-    if let Some((words, bytes)) = buffered(reader.buffer()) {
+    if let Some((words, bytes)) = parse_buffered(reader.buffer()) {
         reader.consume(bytes);
         let memory = Vec::new();
         return Ok(Some(Request { words, memory }));
     }
     let request = wait::timeout(
         FRAME_TIMEOUT,
-        pin!(read_begun(reader, must_authenticate, connection, capacity)),
+        pin!(read_started_request(
+            reader,
+            must_authenticate,
+            connection,
+            capacity
+        )),
     )
     .await;
     request.map_err(|_| ConnectionError::IncompleteFrame)?.map(Some)
@@ -111,7 +116,7 @@ pub(super) async fn read_together(
     loop {
         match next {
             Ok(Some(request)) => {
-                bytes += bytes_of(&request.words);
+                bytes += words_memory_bytes(&request.words);
                 requests.push_back(request);
             }
             Ok(None) => return (requests, Some(Ok(()))),
@@ -126,9 +131,9 @@ pub(super) async fn read_together(
 
 /// Returns the words and the length of the first request in `buffer`, if it is small, valid and complete, as
 /// most are. Such a request needs no timeout and no budget, which saves a third of a router's instructions
-/// for a pipelined `INCR`. [`read_begun`] reads all others.
-fn buffered(buffer: &[u8]) -> Option<(Vec<Bytes>, usize)> {
-    let small = &buffer[..buffer.len().min(SMALL_BYTES_MAX)];
+/// for a pipelined `INCR`. [`read_started_request`] reads all others.
+fn parse_buffered(buffer: &[u8]) -> Option<(Vec<Bytes>, usize)> {
+    let small = &buffer[..buffer.len().min(SMALL_REQUEST_BYTES_MAX)];
     let [b'*', count @ b'1'..=b'9', b'\r', b'\n', rest @ ..] = small else {
         return None;
     };
@@ -142,7 +147,7 @@ fn buffered(buffer: &[u8]) -> Option<(Vec<Bytes>, usize)> {
         rest = &rest[1..];
         let mut length = 0;
         while let [digit @ b'0'..=b'9', after @ ..] = rest
-            && length < SMALL_BYTES_MAX
+            && length < SMALL_REQUEST_BYTES_MAX
         {
             length = 10 * length + usize::from(digit - b'0');
             rest = after;
@@ -156,7 +161,7 @@ fn buffered(buffer: &[u8]) -> Option<(Vec<Bytes>, usize)> {
     Some((words, small.len() - rest.len()))
 }
 
-async fn read_begun(
+async fn read_started_request(
     reader: &mut Reader,
     must_authenticate: bool,
     connection: &Arc<ConnectionHandle>,
@@ -174,7 +179,7 @@ async fn read_begun(
         return parse_inline(line, left.min(FRAME_PART_BYTES));
     };
     // A negative number of words is as good as none.
-    let count = number(count).map(|count| usize::try_from(count).unwrap_or(0));
+    let count = parse_integer(count).map(|count| usize::try_from(count).unwrap_or(0));
     let count = count.ok_or_else(|| ReadError::protocol("invalid multibulk length"))?;
     let too_large = |length: &str| {
         let why = if must_authenticate {
@@ -193,7 +198,7 @@ async fn read_begun(
     let mut words = Vec::new();
     let mut incoming = Incoming::default();
     for place in 0..count {
-        if place > 0 && place.is_multiple_of(PART_WORDS) {
+        if place > 0 && place.is_multiple_of(WORDS_PER_RESERVATION) {
             incoming.take(FRAME_PART_BYTES, connection, capacity).await;
         }
         let line = read_line(reader, &mut buffer).await?;
@@ -201,7 +206,7 @@ async fn read_begun(
             let first = line.first().map(|first| first.escape_ascii().to_string());
             ReadError::Protocol(format!("expected '$', got '{}'", first.unwrap_or_default()))
         })?;
-        let bytes = number(bytes).and_then(|bytes| usize::try_from(bytes).ok());
+        let bytes = parse_integer(bytes).and_then(|bytes| usize::try_from(bytes).ok());
         let bytes = bytes.ok_or_else(|| ReadError::protocol("invalid bulk length"))?;
         left = left.checked_sub(bytes).ok_or_else(|| too_large("bulk"))?;
         let begin = incoming.bytes.len();
@@ -222,7 +227,7 @@ fn parse_inline(line: &[u8], bytes_max: usize) -> Result<Request, ReadError> {
         .split(u8::is_ascii_whitespace)
         .filter(|word| !word.is_empty());
     let words: Vec<Bytes> = words.map(Bytes::from).collect();
-    if bytes_of(&words) > bytes_max {
+    if words_memory_bytes(&words) > bytes_max {
         return Err(ReadError::protocol("too big inline request"));
     }
     // Refuse HTTP, because any web page can make a browser send a request here.
@@ -264,7 +269,7 @@ async fn read_line<'a>(reader: &mut Reader, line: &'a mut Vec<u8>) -> Result<&'a
     }
 }
 
-fn number(digits: &[u8]) -> Option<i64> {
+fn parse_integer(digits: &[u8]) -> Option<i64> {
     std::str::from_utf8(digits).ok()?.parse().ok()
 }
 

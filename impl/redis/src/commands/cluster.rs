@@ -1,6 +1,6 @@
 //! The commands that Redis Cluster clients use to find the servers.
 
-use super::{Command, Run, capitals, unknown_subcommand};
+use super::{Command, Run, unknown_subcommand, uppercase};
 use crate::answer::Answer;
 use crate::commands::state::Connection;
 use crate::commands::topology::{Server, Shard};
@@ -19,31 +19,38 @@ pub(super) const COMMANDS: &[Command] = &[
         syntax: "SLOTS | SHARDS | NODES | INFO | MYID | KEYSLOT key",
         summary: "which server has which slots",
         arity: -2,
-        run: Run::Cluster(|connection, _, words| Box::pin(describe(connection, words))),
+        run: Run::Cluster(|connection, _, words| Box::pin(cluster_subcommand(connection, words))),
         ..Command::BASE
     },
     Command {
         name: "READONLY",
         summary: "any replica answers reads, under the session of this connection; and this server does so for all slots",
-        run: Run::Connection(|connection, _| connection.reads_anywhere(true)),
+        run: Run::Connection(|connection, _| connection.set_reads_anywhere(true)),
         ..Command::BASE
     },
     Command {
         name: "READWRITE",
         summary: "ends that",
-        run: Run::Connection(|connection, _| connection.reads_anywhere(false)),
+        run: Run::Connection(|connection, _| connection.set_reads_anywhere(false)),
         ..Command::BASE
     },
 ];
 
-async fn describe(connection: &mut Connection, words: &[Bytes]) -> Result<Answer, Failure> {
-    match (capitals(&words[1]).as_str(), &words[2..]) {
+async fn cluster_subcommand(connection: &mut Connection, words: &[Bytes]) -> Result<Answer, Failure> {
+    match (uppercase(&words[1]).as_str(), &words[2..]) {
         ("SLOTS", []) => Ok(Answer::List(
-            shards(connection).await.into_iter().map(slots).collect(),
+            shards(connection)
+                .await
+                .into_iter()
+                .map(cluster_slots_item)
+                .collect(),
         )),
-        ("SHARDS", []) => Ok(by_master(shards(connection).await)),
-        ("NODES", []) => Ok(Answer::text(nodes(&shards(connection).await, &connection.id()))),
-        ("INFO", []) => Ok(Answer::text(state(connection).await)),
+        ("SHARDS", []) => Ok(cluster_shards_answer(shards(connection).await)),
+        ("NODES", []) => Ok(Answer::text(cluster_nodes_text(
+            &shards(connection).await,
+            &connection.id(),
+        ))),
+        ("INFO", []) => Ok(Answer::text(cluster_info_text(connection).await)),
         ("MYID", []) => Ok(Answer::text(connection.id())),
         ("KEYSLOT", [key]) => Ok(Answer::Integer(slot_of_key(key).into())),
         _ => Err(unknown_subcommand(words)),
@@ -60,7 +67,7 @@ async fn shards(connection: &Connection) -> Vec<Shard> {
         None => Vec::new(),
     };
     let mut shards = connection.shards(&status);
-    let masters = masters(&shards);
+    let masters = master_ids(&shards);
     for shard in &mut shards {
         let followers = shard.servers.split_off(shard.servers.len().min(1));
         shard.servers.extend(
@@ -72,7 +79,7 @@ async fn shards(connection: &Connection) -> Vec<Shard> {
     shards
 }
 
-fn masters(shards: &[Shard]) -> BTreeSet<String> {
+fn master_ids(shards: &[Shard]) -> BTreeSet<String> {
     shards
         .iter()
         .filter_map(|shard| Some(shard.servers.first()?.id.clone()))
@@ -81,10 +88,13 @@ fn masters(shards: &[Shard]) -> BTreeSet<String> {
 
 /// Builds the text of `CLUSTER INFO`. The cluster is `ok` if every partition's leader answers, confirmed by a
 /// majority.
-async fn state(connection: &Connection) -> String {
+async fn cluster_info_text(connection: &Connection) -> String {
     let mut probe = connection.fork();
     probe.client = probe.client.with_timeout(PROBE_TIMEOUT);
-    let (leaders, shards) = tokio::join!(probe.leaders(Partition::all().collect()), shards(connection));
+    let (leaders, shards) = tokio::join!(
+        probe.read_leader_positions(Partition::all().collect()),
+        shards(connection)
+    );
     let serving = leaders.iter().filter(|(_, leader)| leader.is_ok());
     let ok: usize = serving.map(|(partition, _)| partition.slots().len()).sum();
     let failed = usize::from(SLOTS) - ok;
@@ -98,18 +108,18 @@ async fn state(connection: &Connection) -> String {
          cluster_slots_pfail:0\r\ncluster_slots_fail:{failed}\r\ncluster_known_nodes:{}\r\ncluster_size:{}\r\n",
         if failed == 0 { "ok" } else { "fail" },
         known.len(),
-        masters(&shards).len(),
+        master_ids(&shards).len(),
     )
 }
 
 /// The first and the last slot of `shard`.
-fn ends(shard: &Shard) -> [u16; 2] {
+fn slot_range(shard: &Shard) -> [u16; 2] {
     [shard.slots.start, shard.slots.end - 1]
 }
 
 /// Builds a shard's item in the answer to `CLUSTER SLOTS`. As in Redis, a replica that is down is left out.
-fn slots(shard: Shard) -> Answer {
-    let ends = ends(&shard).map(|slot| Answer::Integer(slot.into()));
+fn cluster_slots_item(shard: Shard) -> Answer {
+    let ends = slot_range(&shard).map(|slot| Answer::Integer(slot.into()));
     let server = |(
         place,
         Server {
@@ -136,10 +146,10 @@ fn slots(shard: Shard) -> Answer {
 }
 
 /// A server, its master if it is a replica, and the slot ranges that it leads.
-type Listed<'a> = (&'a Server, Option<&'a str>, Vec<[u16; 2]>);
+type ListedServer<'a> = (&'a Server, Option<&'a str>, Vec<[u16; 2]>);
 
 /// Lists each server of `shards` once, by its id.
-fn servers(shards: &[Shard]) -> BTreeMap<&str, Listed<'_>> {
+fn servers(shards: &[Shard]) -> BTreeMap<&str, ListedServer<'_>> {
     let mut servers = BTreeMap::new();
     for shard in shards {
         for (place, server) in shard.servers.iter().enumerate() {
@@ -147,16 +157,16 @@ fn servers(shards: &[Shard]) -> BTreeMap<&str, Listed<'_>> {
             let (.., slots) = servers
                 .entry(server.id.as_str())
                 .or_insert((server, master, Vec::new()));
-            slots.extend(master.is_none().then(|| ends(shard)));
+            slots.extend(master.is_none().then(|| slot_range(shard)));
         }
     }
     servers
 }
 
 /// Builds the answer to `CLUSTER SHARDS`. In Redis, a shard is a master with all its slots, and its replicas.
-fn by_master(shards: Vec<Shard>) -> Answer {
+fn cluster_shards_answer(shards: Vec<Shard>) -> Answer {
     let servers = servers(&shards);
-    let described = |(server, master, _): &Listed<'_>| {
+    let described = |(server, master, _): &ListedServer<'_>| {
         // A replica's offset is compared with its master's, so both count the partitions that the master
         // leads.
         let leader = master.unwrap_or(&server.id);
@@ -198,8 +208,8 @@ fn by_master(shards: Vec<Shard>) -> Answer {
 
 /// Builds the text of `CLUSTER NODES`, with a line for each server. There is no cluster bus, so the bus port,
 /// the ping times and the epoch are 0.
-fn nodes(shards: &[Shard], own: &str) -> String {
-    let line = |(server, master, slots): Listed<'_>| {
+fn cluster_nodes_text(shards: &[Shard], own: &str) -> String {
+    let line = |(server, master, slots): ListedServer<'_>| {
         let Server {
             id,
             host,
@@ -251,7 +261,7 @@ mod tests {
             "c h:7@0 myself,slave a 0 0 0 connected\n",
             "d h:7@0 slave,fail a 0 0 0 disconnected\n",
         ];
-        assert_eq!(nodes(&example(), "c"), lines.concat());
+        assert_eq!(cluster_nodes_text(&example(), "c"), lines.concat());
         let values = |answer: Answer| {
             Vec::from_iter(
                 answer
@@ -261,13 +271,13 @@ mod tests {
             )
             .join(" ")
         };
-        let listed = example().into_iter().map(slots).map(values);
+        let listed = example().into_iter().map(cluster_slots_item).map(values);
         assert_eq!(
             Vec::from_iter(listed),
             [":0 :4 h :7 a h :7 c", ":5 :6 h :7 b", ":7 :8 h :7 a"]
         );
         assert_eq!(
-            values(by_master(example())).replace(" port :7 ip h endpoint h role", ""),
+            values(cluster_shards_answer(example())).replace(" port :7 ip h endpoint h role", ""),
             "slots :0 :4 :7 :8 nodes id a master replication-offset :20 health online \
              id c replica replication-offset :10 health online \
              id d replica replication-offset :0 health fail \

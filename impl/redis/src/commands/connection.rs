@@ -1,6 +1,8 @@
 //! Commands on the connection itself.
 
-use super::{Access, Command, Run, capitals, check_database, shown, unknown_subcommand, wrong_number};
+use super::{
+    Access, Command, Run, check_database, printable_word, unknown_subcommand, uppercase, wrong_argument_count,
+};
 use crate::answer::{Answer, Protocol};
 use crate::commands::state::Connection;
 use crate::failure::{Code, Failure};
@@ -26,7 +28,7 @@ pub(super) const COMMANDS: &[Command] = &[
         run: Run::Keys(|_, words| match &words[1..] {
             [] => Ok(Answer::Status("PONG")),
             [message] => Ok(Answer::Bytes(message.clone())),
-            _ => Err(wrong_number("PING").into()),
+            _ => Err(wrong_argument_count("PING").into()),
         }),
         ..Command::BASE
     },
@@ -44,7 +46,7 @@ pub(super) const COMMANDS: &[Command] = &[
         summary: "chooses the version of the protocol",
         arity: -1,
         access: Access::Anybody,
-        run: Run::Cluster(|connection, _, words| Box::pin(greet(connection, words))),
+        run: Run::Cluster(|connection, _, words| Box::pin(hello(connection, words))),
         ..Command::BASE
     },
     Command {
@@ -78,7 +80,7 @@ pub(super) const COMMANDS: &[Command] = &[
         syntax: "ID | INFO | GETNAME | SETNAME name | SETINFO attribute value",
         summary: "the number of the connection, its addresses, its name, and that of its library",
         arity: -2,
-        run: Run::Connection(describe),
+        run: Run::Connection(client_subcommand),
         ..Command::BASE
     },
     Command {
@@ -105,7 +107,7 @@ pub(super) const COMMANDS: &[Command] = &[
     },
 ];
 
-async fn greet(connection: &mut Connection, words: &[Bytes]) -> Result<Answer, Failure> {
+async fn hello(connection: &mut Connection, words: &[Bytes]) -> Result<Answer, Failure> {
     let mut protocol = connection.protocol;
     let mut name = None;
     if let Some(version) = words.get(1) {
@@ -117,7 +119,7 @@ async fn greet(connection: &mut Connection, words: &[Bytes]) -> Result<Answer, F
         };
         let mut options = &words[2..];
         while let [option, rest @ ..] = options {
-            options = match (capitals(option).as_str(), rest) {
+            options = match (uppercase(option).as_str(), rest) {
                 ("AUTH", [user, token, rest @ ..]) => {
                     authenticate(connection, Some(user), token).await?;
                     rest
@@ -127,7 +129,7 @@ async fn greet(connection: &mut Connection, words: &[Bytes]) -> Result<Answer, F
                     rest
                 }
                 _ => {
-                    let why = format!("Syntax error in HELLO option '{}'", shown(option));
+                    let why = format!("Syntax error in HELLO option '{}'", printable_word(option));
                     return Err(Failure::error(why));
                 }
             };
@@ -240,8 +242,8 @@ fn check_name(name: &Bytes) -> Result<Bytes, Failure> {
     }
 }
 
-fn describe(connection: &mut Connection, words: &[Bytes]) -> Result<Answer, Failure> {
-    match (capitals(&words[1]).as_str(), &words[2..]) {
+fn client_subcommand(connection: &mut Connection, words: &[Bytes]) -> Result<Answer, Failure> {
+    match (uppercase(&words[1]).as_str(), &words[2..]) {
         ("ID", []) => Ok(Answer::Integer(connection.handle.id as i64)),
         ("INFO", []) => Ok(Answer::text(format!(
             "id={} addr={} laddr={} name={} age={} idle=0 flags={} db=0 sub=0 psub=0 ssub=0 multi=-1 watch={} \
@@ -267,8 +269,13 @@ fn describe(connection: &mut Connection, words: &[Bytes]) -> Result<Answer, Fail
         ("SETINFO", [attribute, value]) => {
             let place = ["LIB-NAME", "LIB-VER"]
                 .iter()
-                .position(|it| *it == capitals(attribute));
-            let unknown = || Failure::error(format_args!("Unrecognized option '{}'", shown(attribute)));
+                .position(|it| *it == uppercase(attribute));
+            let unknown = || {
+                Failure::error(format_args!(
+                    "Unrecognized option '{}'",
+                    printable_word(attribute)
+                ))
+            };
             connection.library[place.ok_or_else(unknown)?] = check_name(value)?;
             Ok(Answer::OK)
         }

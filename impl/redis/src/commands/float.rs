@@ -9,7 +9,7 @@ use rustc_apfloat::{Float, Round, Status};
 const DIGITS_MAX: usize = 5 * 1024 - 1;
 
 /// One, in units of the last decimal place that is printed.
-const ONE: u128 = 10_u128.pow(17);
+const DECIMAL_SCALE: u128 = 10_u128.pow(17);
 
 pub(super) fn sum(one: &[u8], other: &[u8]) -> Result<String, Failure> {
     let number = |text| parse(text).ok_or_else(|| Failure::error("value is not a valid float"));
@@ -17,7 +17,7 @@ pub(super) fn sum(one: &[u8], other: &[u8]) -> Result<String, Failure> {
     if !sum.is_finite() {
         return Err(Failure::error("increment would produce NaN or Infinity"));
     }
-    let digits = print(sum.abs());
+    let digits = format_decimal(sum.abs());
     let sign = if sum.is_negative() && digits != "0" {
         "-"
     } else {
@@ -40,13 +40,13 @@ fn parse(text: &[u8]) -> Option<LongDouble> {
 }
 
 /// Formats a non-negative number as C does with `%.17Lf`, but without trailing zeros in its decimal places.
-fn print(number: LongDouble) -> String {
+fn format_decimal(number: LongDouble) -> String {
     // The number is its 64-bit significand, divided by two to the power of `shift`.
     let bits = number.to_bits();
     let Some(shift) = (16383 + 63_u32).checked_sub((bits >> 64) as u32) else {
         return format!("{number:DIGITS_MAX$.DIGITS_MAX$}");
     };
-    let scaled = u128::from(bits as u64) * ONE;
+    let scaled = u128::from(bits as u64) * DECIMAL_SCALE;
     let Some(unit) = 1_u128.checked_shl(shift) else {
         return "0".to_owned();
     };
@@ -54,6 +54,6 @@ fn print(number: LongDouble) -> String {
     let rest = scaled % unit;
     let rounds_up = rest > unit - rest || rest == unit - rest && places % 2 == 1;
     let places = places + u128::from(rounds_up);
-    let text = format!("{}.{:017}", places / ONE, places % ONE);
+    let text = format!("{}.{:017}", places / DECIMAL_SCALE, places % DECIMAL_SCALE);
     text.trim_end_matches('0').trim_end_matches('.').to_owned()
 }

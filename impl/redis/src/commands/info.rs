@@ -1,7 +1,7 @@
 //! The command `INFO`. It reports only figures that are measured, and leaves out the others.
 
 use super::server::REDIS_VERSION;
-use super::{AnswerFuture, capitals, scans};
+use super::{AnswerFuture, scans, uppercase};
 use crate::answer::Answer;
 use crate::commands::state::Connection;
 use crate::commands::user::User;
@@ -14,10 +14,10 @@ use tokio::time::{Instant, timeout};
 
 /// How long `INFO` waits for the keys to be counted. Libraries send it when they connect.
 const COUNT_TIMEOUT: Duration = Duration::from_millis(500);
-/// Up to `FEW_KEYS` keys are counted for every `INFO`. With more keys, the next count waits for
-/// `PAUSE_FACTOR` times the duration of the last one.
-const FEW_KEYS: usize = 10_000;
-const PAUSE_FACTOR: u32 = 50;
+/// Up to `ALWAYS_COUNTED_KEYS_MAX` keys are counted for every `INFO`. With more keys, the next count waits
+/// for `RECOUNT_PAUSE_FACTOR` times the duration of the last one.
+const ALWAYS_COUNTED_KEYS_MAX: usize = 10_000;
+const RECOUNT_PAUSE_FACTOR: u32 = 50;
 
 /// Counters for the Redis clients of this process.
 #[derive(Default)]
@@ -28,7 +28,7 @@ pub(crate) struct Statistics {
     pub(crate) connections: AtomicU64,
     pub(crate) commands: AtomicU64,
     counting: Arc<tokio::sync::Mutex<()>>,
-    counted: Mutex<Option<Counted>>,
+    counted: Mutex<Option<KeyCount>>,
 }
 
 /// A guard that adds one to a gauge, and subtracts it when dropped.
@@ -48,7 +48,7 @@ impl Drop for GaugeGuard<'_> {
 }
 
 #[derive(Clone, Copy)]
-struct Counted {
+struct KeyCount {
     keys: usize,
     /// How many keys have a TTL. `None` if the nodes have not reported that.
     with_ttl: Option<u32>,
@@ -56,15 +56,15 @@ struct Counted {
     took: Duration,
 }
 
-impl Counted {
+impl KeyCount {
     fn is_recent(self) -> bool {
-        self.keys > FEW_KEYS && self.at.elapsed() < PAUSE_FACTOR * self.took
+        self.keys > ALWAYS_COUNTED_KEYS_MAX && self.at.elapsed() < RECOUNT_PAUSE_FACTOR * self.took
     }
 }
 
 pub(super) fn run<'a>(connection: &'a mut Connection, _: &'a User, words: &'a [Bytes]) -> AnswerFuture<'a> {
     Box::pin(async move {
-        let wanted: Vec<String> = words[1..].iter().map(|section| capitals(section)).collect();
+        let wanted: Vec<String> = words[1..].iter().map(|section| uppercase(section)).collect();
         let is_wanted = |title: &str| {
             let names = ["ALL", "DEFAULT", "EVERYTHING", title];
             wanted.is_empty()
@@ -74,7 +74,7 @@ pub(super) fn run<'a>(connection: &'a mut Connection, _: &'a User, words: &'a [B
         };
         let mut sections = sections(connection);
         if is_wanted("Keyspace") {
-            sections.push(("Keyspace", keyspace(connection).await.unwrap_or_default()));
+            sections.push(("Keyspace", keyspace_section(connection).await.unwrap_or_default()));
         }
         let text = |(title, lines): (&str, String)| format!("# {title}\n{lines}").replace('\n', "\r\n");
         let sections = sections.into_iter().filter(|(title, _)| is_wanted(title));
@@ -135,16 +135,16 @@ fn resident_bytes() -> Option<u64> {
 
 /// Builds the section `Keyspace` from the last count of the keys. A count reads all keys, so it runs in the
 /// background, and not often.
-async fn keyspace(connection: &Connection) -> Option<String> {
+async fn keyspace_section(connection: &Connection) -> Option<String> {
     let figures = &connection.gateway.statistics;
     let recount = async {
         let counting = Arc::clone(&figures.counting).lock_owned().await;
-        if !figures.counted.lock().is_some_and(Counted::is_recent) {
+        if !figures.counted.lock().is_some_and(KeyCount::is_recent) {
             let mut fork = connection.fork();
             // The count goes on in the background, so it must not raise the minimum read position.
             fork.positions = Arc::new(Mutex::new(connection.positions.lock().clone()));
             let count = async move {
-                let counted = count(&fork).await;
+                let counted = count_keys(&fork).await;
                 *fork.gateway.statistics.counted.lock() = counted;
                 drop(counting);
             };
@@ -152,7 +152,7 @@ async fn keyspace(connection: &Connection) -> Option<String> {
         }
     };
     drop(timeout(COUNT_TIMEOUT, recount).await);
-    let Counted {
+    let KeyCount {
         keys, with_ttl, at, ..
     } = (*figures.counted.lock()).filter(|counted| counted.keys > 0)?;
     let expires = with_ttl.map_or(String::new(), |count| format!(",expires={count}"));
@@ -162,11 +162,11 @@ async fn keyspace(connection: &Connection) -> Option<String> {
     ))
 }
 
-async fn count(connection: &Connection) -> Option<Counted> {
+async fn count_keys(connection: &Connection) -> Option<KeyCount> {
     let started = Instant::now();
     let partitions = connection.own_partitions().await.ok()?;
     // Count in a new session, so that the client's own commands still find any lost write.
-    let keys = scans::count(connection, &User::default(), partitions.clone())
+    let keys = scans::count_keys(connection, &User::default(), partitions.clone())
         .await
         .ok()?;
     let nodes = connection.gateway.cluster.versions().await.nodes;
@@ -174,7 +174,7 @@ async fn count(connection: &Connection) -> Option<Counted> {
         let counts = nodes.iter().flatten().filter_map(|node| node.ttl_keys);
         counts.map(|counts| counts[usize::from(partition.0)]).max()
     };
-    Some(Counted {
+    Some(KeyCount {
         keys,
         with_ttl: partitions.iter().map(of).sum(),
         at: Instant::now(),
@@ -189,7 +189,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn many_keys_are_counted_for_a_fiftieth_of_the_time_at_most() {
         for (keys, seconds, is_recent) in [(10_000, 0, false), (10_001, 99, true), (10_001, 100, false)] {
-            let last = Counted {
+            let last = KeyCount {
                 keys,
                 with_ttl: None,
                 at: Instant::now(),

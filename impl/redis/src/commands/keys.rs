@@ -1,6 +1,6 @@
 //! Commands on keys, whatever their values are.
 
-use super::{Command, Keys, Run, capitals, check_database, unknown_subcommand};
+use super::{Command, Keys, Run, check_database, unknown_subcommand, uppercase};
 use crate::answer::Answer;
 use crate::commands::keyspace::{Combine, Detail, Stop, View};
 use crate::failure::Failure;
@@ -107,8 +107,8 @@ pub(super) const COMMANDS: &[Command] = &[
 fn delete_if(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
     let compared = match &words[2..] {
         [] => None,
-        [test, other] if ["IFEQ", "IFNE"].contains(&capitals(test).as_str()) => {
-            Some((capitals(test) == "IFEQ", other))
+        [test, other] if ["IFEQ", "IFNE"].contains(&uppercase(test).as_str()) => {
+            Some((uppercase(test) == "IFEQ", other))
         }
         _ => return Err(Failure::syntax().into()),
     };
@@ -122,7 +122,7 @@ fn delete_if(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
 }
 
 fn delete(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
-    view.need(&words[1..], Detail::Outline)?;
+    view.require_keys(&words[1..], Detail::Outline)?;
     let mut count = 0;
     for key in &words[1..] {
         if view.outline(key)?.is_some() {
@@ -134,7 +134,7 @@ fn delete(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
 }
 
 fn count_existing(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
-    view.need(&words[1..], Detail::Outline)?;
+    view.require_keys(&words[1..], Detail::Outline)?;
     let mut count = 0;
     for key in &words[1..] {
         count += i64::from(view.outline(key)?.is_some());
@@ -148,13 +148,14 @@ fn show_type(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
 }
 
 fn show_size(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
-    if capitals(&words[1]) != "USAGE" {
+    if uppercase(&words[1]) != "USAGE" {
         return Err(unknown_subcommand(words).into());
     }
     match &words[3..] {
         [] => {}
         [option, count]
-            if capitals(option) == "SAMPLES" && decimal(count).ok_or_else(Failure::not_an_integer)? >= 0 => {}
+            if uppercase(option) == "SAMPLES" && decimal(count).ok_or_else(Failure::not_an_integer)? >= 0 => {
+        }
         _ => return Err(Failure::syntax().into()),
     }
     let bytes = view
@@ -172,7 +173,7 @@ fn rename(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
 }
 
 fn rename_if_absent(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
-    view.need(&words[1..], Detail::Value)?;
+    view.require_keys(&words[1..], Detail::Value)?;
     let is_absent = view.get(&words[2])?.is_none();
     if is_absent || view.get(&words[1])?.is_none() {
         rename(view, words)?;
@@ -184,7 +185,7 @@ fn copy(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
     let mut may_replace = false;
     let mut options = &words[3..];
     while let [option, rest @ ..] = options {
-        options = match (capitals(option).as_str(), rest) {
+        options = match (uppercase(option).as_str(), rest) {
             ("REPLACE", rest) => {
                 may_replace = true;
                 rest

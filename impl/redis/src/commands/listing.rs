@@ -44,7 +44,7 @@ pub(crate) type NotifiedAddresses = Mutex<BTreeMap<IpAddr, Instant>>;
 
 /// The times from which a connection can tell which changes of leader its client may have missed.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Listing {
+pub(super) struct ListingTimes {
     pub(super) opened: Instant,
     /// When this connection last got `CLUSTERDOWN` because the node had lost a partition.
     notified: Option<Instant>,
@@ -52,9 +52,9 @@ pub(super) struct Listing {
     scanned: Instant,
 }
 
-impl Listing {
-    pub(super) fn new() -> Listing {
-        Listing {
+impl ListingTimes {
+    pub(super) fn new() -> ListingTimes {
+        ListingTimes {
             opened: Instant::now(),
             notified: None,
             scanned: Instant::now(),
@@ -69,7 +69,7 @@ impl Connection {
             return Ok(Partition::all().collect());
         };
         let mut own = VecDeque::new();
-        for (partition, leader) in self.leaders(Partition::all().collect()).await {
+        for (partition, leader) in self.read_leader_positions(Partition::all().collect()).await {
             own.extend((leader?.node == nodes.own).then_some(partition));
         }
         Ok(own)
@@ -77,7 +77,7 @@ impl Connection {
 
     /// Runs `cover` on this server's partitions, for a command whose results the client adds up over all
     /// masters. Fails if a change of leader may make the client miss a partition or count it twice.
-    pub(super) async fn cover_once<T>(
+    pub(super) async fn run_on_own_partitions<T>(
         &mut self,
         cover: impl AsyncFnOnce(&mut Connection, VecDeque<Partition>) -> Result<T, Failure>,
     ) -> Result<T, Failure> {
@@ -123,7 +123,7 @@ impl Connection {
     }
 
     /// Returns the latest time that `moment` gives for any of the node's partitions.
-    fn latest(&self, moment: fn(LocalLeader) -> Option<Instant>) -> Option<Instant> {
+    fn latest_leader_change(&self, moment: fn(LocalLeader) -> Option<Instant>) -> Option<Instant> {
         let leaders = &self.gateway.nodes.as_ref()?.leaders;
         Partition::all().filter_map(|it| moment(leaders.of(it))).max()
     }
@@ -131,7 +131,7 @@ impl Connection {
     /// Fails if any partition of the node has changed its leader `within` this time. Changes between other
     /// nodes count too, because the former leader may be dead.
     fn refuse_after_change(&self, within: Duration) -> Result<(), Failure> {
-        match self.latest(|it| it.lost_at.max(it.moved_at)) {
+        match self.latest_leader_change(|it| it.lost_at.max(it.moved_at)) {
             Some(changed) if changed.elapsed() < within => Err(Failure::error(
                 "slots have just moved, so the masters' answers may not add up. In a few seconds, send the \
                  command to each master again",
@@ -142,7 +142,7 @@ impl Connection {
 
     /// Fails with `CLUSTERDOWN` if the node has lost a partition since the client was last notified.
     fn report_loss(&mut self) -> Result<(), Failure> {
-        let Some(lost) = self.latest(|it| it.lost_at) else {
+        let Some(lost) = self.latest_leader_change(|it| it.lost_at) else {
             return Ok(());
         };
         let (address, mut notified_addresses) =

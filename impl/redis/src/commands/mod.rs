@@ -104,7 +104,7 @@ impl Keys {
     };
 
     /// The keys among the words of a command.
-    pub(super) fn among(self, words: &[Bytes]) -> impl Iterator<Item = &Bytes> {
+    pub(super) fn select_from(self, words: &[Bytes]) -> impl Iterator<Item = &Bytes> {
         let end = match self.last {
             _ if self == Keys::COUNTED => {
                 let count = decimal(&words[2]).and_then(|count| usize::try_from(count).ok());
@@ -209,21 +209,21 @@ pub(super) fn find(words: &[Bytes]) -> Result<&'static Command, Failure> {
         let arguments = words[1..]
             .iter()
             .take(3)
-            .map(|word| format!("'{}' ", shown(word)));
+            .map(|word| format!("'{}' ", printable_word(word)));
         return Err(Failure::error(format_args!(
             "unknown command '{}', with args beginning with: {}(this store has only strings: no lists, sets, hashes, \
              streams or channels. COMMAND LIST shows its commands)",
-            shown(name),
+            printable_word(name),
             arguments.collect::<String>()
         )));
     };
     match command.accepts(words.len()) {
         true => Ok(command),
-        false => Err(wrong_number(command.name)),
+        false => Err(wrong_argument_count(command.name)),
     }
 }
 
-fn wrong_number(command: &str) -> Failure {
+fn wrong_argument_count(command: &str) -> Failure {
     let name = command.to_ascii_lowercase();
     Failure::error(format_args!("wrong number of arguments for '{name}' command"))
 }
@@ -232,7 +232,7 @@ fn wrong_number(command: &str) -> Failure {
 fn unknown_subcommand(words: &[Bytes]) -> Failure {
     Failure::error(format_args!(
         "unknown subcommand or wrong number of arguments for '{}'",
-        shown(&words[1])
+        printable_word(&words[1])
     ))
 }
 
@@ -247,12 +247,12 @@ fn check_database(number: &Bytes) -> Result<(), Failure> {
 }
 
 /// Shortens and escapes a client's word for an error message.
-fn shown(word: &[u8]) -> String {
+fn printable_word(word: &[u8]) -> String {
     word[..word.len().min(64)].escape_ascii().to_string()
 }
 
 /// A word in capitals, to be compared with options and subcommands.
-fn capitals(word: &[u8]) -> String {
+fn uppercase(word: &[u8]) -> String {
     String::from_utf8_lossy(word).to_ascii_uppercase()
 }
 

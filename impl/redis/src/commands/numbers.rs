@@ -28,7 +28,7 @@ pub(super) const COMMANDS: &[Command] = &[
         syntax: "key number",
         summary: "adds a number",
         arity: 3,
-        run: Run::Keys(|view, words| view.increment(&words[1], amount(&words[2])?)),
+        run: Run::Keys(|view, words| view.increment(&words[1], parse_amount(&words[2])?)),
         ..Command::WRITES
     },
     Command {
@@ -49,12 +49,12 @@ pub(super) const COMMANDS: &[Command] = &[
     },
 ];
 
-fn amount(word: &Bytes) -> Result<i64, Failure> {
+fn parse_amount(word: &Bytes) -> Result<i64, Failure> {
     decimal(word).ok_or_else(Failure::not_an_integer)
 }
 
 fn subtract(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
-    let by = amount(&words[2])?.checked_neg();
+    let by = parse_amount(&words[2])?.checked_neg();
     let by = by.ok_or_else(|| Failure::error("decrement would overflow"))?;
     view.increment(&words[1], by)
 }

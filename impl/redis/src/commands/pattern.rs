@@ -23,7 +23,7 @@ pub(super) fn matches(pattern: &[u8], text: &[u8]) -> bool {
             }
             ([], []) => return true,
             (_, [byte, after_byte @ ..]) => {
-                if let Some((is_match, after)) = take_one(left, *byte)
+                if let Some((is_match, after)) = match_first_element(left, *byte)
                     && is_match
                 {
                     (left, rest) = (after, after_byte);
@@ -44,19 +44,19 @@ pub(super) fn matches(pattern: &[u8], text: &[u8]) -> bool {
 
 /// Returns whether the first element of the pattern matches `byte`, and the rest of the pattern. Returns
 /// `None` if the pattern is empty.
-fn take_one(pattern: &[u8], byte: u8) -> Option<(bool, &[u8])> {
+fn match_first_element(pattern: &[u8], byte: u8) -> Option<(bool, &[u8])> {
     match pattern {
         [] => None,
         [b'?', after @ ..] => Some((true, after)),
         [b'\\', literal, after @ ..] => Some((*literal == byte, after)),
-        [b'[', class @ ..] => Some(take_class(class, byte)),
+        [b'[', class @ ..] => Some(match_class(class, byte)),
         [literal, after @ ..] => Some((*literal == byte, after)),
     }
 }
 
-/// As [`take_one`], for a character class that starts after its `[`. A class without `]` extends to the end
-/// of the pattern, as in Redis.
-fn take_class(class: &[u8], byte: u8) -> (bool, &[u8]) {
+/// As [`match_first_element`], for a character class that starts after its `[`. A class without `]` extends
+/// to the end of the pattern, as in Redis.
+fn match_class(class: &[u8], byte: u8) -> (bool, &[u8]) {
     let (is_negated, mut class) = match class {
         [b'^', after @ ..] => (true, after),
         _ => (false, class),

@@ -3,7 +3,7 @@
 use crate::answer::Answer;
 use crate::commands::keyspace::Call;
 use crate::failure::Failure;
-use crate::request::bytes_of;
+use crate::request::words_memory_bytes;
 use katakv_core::Bytes;
 use katakv_listener::capacity::budget::Share;
 use std::collections::BTreeSet;
@@ -39,7 +39,7 @@ impl Queue {
         partitions: usize,
     ) -> Result<Answer, Failure> {
         let is_script = call.command.is_script();
-        let mut own = bytes_of(&call.words);
+        let mut own = words_memory_bytes(&call.words);
         if is_script && let Some(source) = self.sources.get(&call.words[1]) {
             own -= source.len();
             call.words[1] = source.clone();

@@ -1,7 +1,7 @@
 //! Commands that go through all keys, page by page. Other clients may write at the same time.
 
 use super::pattern::{literal_prefix, matches};
-use super::{Access, AnswerFuture, Command, Keys, Run, capitals};
+use super::{Access, AnswerFuture, Command, Keys, Run, uppercase};
 use crate::answer::Answer;
 use crate::commands::keyspace::{Call, Combine};
 use crate::commands::state::Connection;
@@ -16,7 +16,7 @@ use katakv_policy::connection::Observation;
 use std::collections::VecDeque;
 
 /// How many keys `SCAN` looks at by default, as in Redis.
-const COUNT: u32 = 10;
+const DEFAULT_SCAN_COUNT: u32 = 10;
 
 const FLUSH: Command = Command {
     name: "FLUSHDB",
@@ -44,14 +44,14 @@ pub(super) const COMMANDS: &[Command] = &[
         summary: "all keys that match a pattern, in one answer",
         arity: 2,
         access: Access::Reads,
-        run: Run::Cluster(list),
+        run: Run::Cluster(list_keys),
         ..Command::BASE
     },
     Command {
         name: "DBSIZE",
         summary: "how many keys there are. It reads all of them",
         access: Access::Reads,
-        run: Run::Cluster(size),
+        run: Run::Cluster(database_size),
         ..Command::BASE
     },
     FLUSH,
@@ -64,20 +64,20 @@ pub(super) const COMMANDS: &[Command] = &[
 
 async fn scan(connection: &mut Connection, user: &User, words: &[Bytes]) -> Result<Answer, Failure> {
     let mut pattern = Bytes::from("*");
-    let mut count = COUNT;
+    let mut count = DEFAULT_SCAN_COUNT;
     let mut has_type = true;
     let (options, []) = words[2..].as_chunks::<2>() else {
         return Err(Failure::syntax());
     };
     for [option, value] in options {
-        match capitals(option).as_str() {
+        match uppercase(option).as_str() {
             "MATCH" => pattern = value.clone(),
             "COUNT" => {
                 let wanted = decimal(value).ok_or_else(Failure::not_an_integer)?;
                 let wanted = u32::try_from(wanted.min(SCAN_KEYS_MAX.into())).ok();
                 count = wanted.filter(|wanted| *wanted > 0).ok_or_else(Failure::syntax)?;
             }
-            "TYPE" => has_type = capitals(value) == "STRING",
+            "TYPE" => has_type = uppercase(value) == "STRING",
             _ => return Err(Failure::syntax()),
         }
     }
@@ -90,7 +90,7 @@ async fn scan(connection: &mut Connection, user: &User, words: &[Bytes]) -> Resu
         _ => connection.gateway.cursors.get(number).ok_or_else(invalid)?,
     };
     check_pattern(&pattern)?;
-    let keys = page(
+    let keys = read_page(
         connection,
         user,
         literal_prefix(&pattern),
@@ -101,7 +101,7 @@ async fn scan(connection: &mut Connection, user: &User, words: &[Bytes]) -> Resu
     .await?;
     connection.add_moved_partitions(&mut position);
     let keys = if has_type {
-        matching(&pattern, keys).await
+        filter_by_pattern(&pattern, keys).await
     } else {
         Vec::new()
     };
@@ -121,7 +121,7 @@ pub(super) fn check_pattern(pattern: &Bytes) -> Result<(), Failure> {
 
 /// Returns the keys that match `pattern`. Yields to other tasks in between, because this process may be a
 /// node.
-async fn matching(pattern: &[u8], keys: Vec<Bytes>) -> Vec<Bytes> {
+async fn filter_by_pattern(pattern: &[u8], keys: Vec<Bytes>) -> Vec<Bytes> {
     /// How many byte comparisons run between two yields. They take about a tenth of a millisecond, if each
     /// byte of the pattern is compared with each byte of each key.
     const COMPARISONS_PER_TURN: usize = 64 << 10;
@@ -141,7 +141,7 @@ async fn matching(pattern: &[u8], keys: Vec<Bytes>) -> Vec<Bytes> {
 }
 
 /// Returns the keys of the next page, and advances `position`.
-async fn page(
+async fn read_page(
     connection: &Connection,
     user: &User,
     prefix: &[u8],
@@ -155,7 +155,7 @@ async fn page(
     // A page comes from any replica that has what the session has seen, so advance the session first if
     // necessary. That read also binds a new session to the cluster, which a cursor has to name.
     let is_behind =
-        user.in_partition(partition).seen.newest < connection.min_read_position(user, partition, None);
+        user.partition_state(partition).seen.newest < connection.min_read_position(user, partition, None);
     if reads == Reads::Leader || is_behind || user.history().is_none() {
         connection.get(user, partition, None, reads).await?;
     }
@@ -173,8 +173,8 @@ async fn page(
         .client_of(user)
         .scan(&mut session, prefix, cursor, count)
         .await;
-    user.take_over(partition, &session);
-    let page = page.map_err(|error| connection.failed(user, error))?;
+    user.adopt_session(partition, &session);
+    let page = page.map_err(|error| connection.failure_for(user, error))?;
     connection.observe(user, partition, Observation::Read(page.at));
     position.cursor = page.next.filter(|next| next.partition == partition);
     if position.cursor.is_none() {
@@ -183,11 +183,11 @@ async fn page(
     Ok(page.items.into_iter().map(|(key, _)| key).collect())
 }
 
-fn list<'a>(connection: &'a mut Connection, user: &'a User, words: &'a [Bytes]) -> AnswerFuture<'a> {
+fn list_keys<'a>(connection: &'a mut Connection, user: &'a User, words: &'a [Bytes]) -> AnswerFuture<'a> {
     Box::pin(async move {
         let pattern = &words[1];
         check_pattern(pattern)?;
-        let found = connection.cover_once(async |connection, partitions| {
+        let found = connection.run_on_own_partitions(async |connection, partitions| {
             keys_matching(connection, user, pattern, partitions).await
         });
         Ok(Answer::List(found.await?))
@@ -204,7 +204,7 @@ async fn keys_matching(
     let mut found = Vec::new();
     while !position.partitions.is_empty() {
         let prefix = literal_prefix(pattern);
-        let keys = page(
+        let keys = read_page(
             connection,
             user,
             prefix,
@@ -213,23 +213,24 @@ async fn keys_matching(
             connection.reads,
         )
         .await?;
-        let matching = matching(pattern, keys).await;
+        let matching = filter_by_pattern(pattern, keys).await;
         connection.take_reply_memory(matching.iter().map(|key| key.len() + size_of::<Answer>()).sum())?;
         found.extend(matching.into_iter().map(Answer::Bytes));
     }
     Ok(found)
 }
 
-fn size<'a>(connection: &'a mut Connection, user: &'a User, _: &'a [Bytes]) -> AnswerFuture<'a> {
+fn database_size<'a>(connection: &'a mut Connection, user: &'a User, _: &'a [Bytes]) -> AnswerFuture<'a> {
     Box::pin(async move {
-        let counted =
-            connection.cover_once(async |connection, partitions| count(connection, user, partitions).await);
+        let counted = connection.run_on_own_partitions(async |connection, partitions| {
+            count_keys(connection, user, partitions).await
+        });
         Ok(Answer::Integer(counted.await? as i64))
     })
 }
 
 /// How many keys these partitions have.
-pub(super) async fn count(
+pub(super) async fn count_keys(
     connection: &Connection,
     user: &User,
     partitions: VecDeque<Partition>,
@@ -237,7 +238,7 @@ pub(super) async fn count(
     let mut position = Position::beginning(partitions);
     let mut count = 0;
     while !position.partitions.is_empty() {
-        count += page(
+        count += read_page(
             connection,
             user,
             b"",
@@ -255,11 +256,11 @@ fn remove_all<'a>(connection: &'a mut Connection, user: &'a User, words: &'a [By
     Box::pin(async move {
         match &words[1..] {
             [] => {}
-            [option] if ["ASYNC", "SYNC"].contains(&capitals(option).as_str()) => {}
+            [option] if ["ASYNC", "SYNC"].contains(&uppercase(option).as_str()) => {}
             _ => return Err(Failure::syntax()),
         }
         let mut has_begun = false;
-        let flushed = connection.cover_once(async |connection, partitions| {
+        let flushed = connection.run_on_own_partitions(async |connection, partitions| {
             if partitions.is_empty() {
                 return Err(Failure::new(
                     Code::ReadOnly,
@@ -288,7 +289,7 @@ async fn remove_pages(
         ..FLUSH
     };
     while !position.partitions.is_empty() {
-        let keys = page(connection, user, b"", &mut position, SCAN_KEYS_MAX, Reads::Leader).await?;
+        let keys = read_page(connection, user, b"", &mut position, SCAN_KEYS_MAX, Reads::Leader).await?;
         let call = Call {
             command: REMOVE,
             run: |view, words| {

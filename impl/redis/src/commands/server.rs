@@ -2,7 +2,7 @@
 
 use super::pattern::matches;
 use super::scans::check_pattern;
-use super::{Access, Command, GROUPS, Keys, Run, all, capitals, find, unknown_subcommand};
+use super::{Access, Command, GROUPS, Keys, Run, all, find, unknown_subcommand, uppercase};
 use crate::answer::Answer;
 use crate::commands::state::Connection;
 use crate::failure::Failure;
@@ -48,7 +48,7 @@ pub(super) const COMMANDS: &[Command] = &[
         syntax: "[COUNT | LIST | INFO [name ...] | DOCS [name ...] | GETKEYS command [argument ...]]",
         summary: "the commands. GETKEYS: which arguments of a command are keys",
         arity: -1,
-        run: Run::Connection(describe),
+        run: Run::Connection(command_subcommand),
         ..Command::BASE
     },
     Command {
@@ -56,19 +56,19 @@ pub(super) const COMMANDS: &[Command] = &[
         syntax: "GET pattern [pattern ...]",
         summary: "settings that tools look for. `katakv config` explains the real ones",
         arity: -3,
-        run: Run::Connection(settings),
+        run: Run::Connection(config_subcommand),
         ..Command::BASE
     },
 ];
 
-fn describe(_: &mut Connection, words: &[Bytes]) -> Result<Answer, Failure> {
-    let subcommand = words.get(1).map(|word| capitals(word)).unwrap_or_default();
+fn command_subcommand(_: &mut Connection, words: &[Bytes]) -> Result<Answer, Failure> {
+    let subcommand = words.get(1).map(|word| uppercase(word)).unwrap_or_default();
     match (subcommand.as_str(), words.get(2..).unwrap_or_default()) {
         ("" | "INFO", []) => Ok(Answer::List(all().map(command_info).collect())),
         // Limit the number of names, because repeating one name could produce a large answer.
         ("INFO", names) if names.len() <= all().count() => {
             let described = |name: &Bytes| {
-                let name = capitals(name);
+                let name = uppercase(name);
                 let command = all().find(|command| command.name == name);
                 command.map_or(Answer::Null, command_info)
             };
@@ -80,7 +80,7 @@ fn describe(_: &mut Connection, words: &[Bytes]) -> Result<Answer, Failure> {
         }
         ("GETKEYS", call @ [_, ..]) => {
             let call = super::sessions::split_token(call).map_or(call, |(_, inner)| inner);
-            let keys = find(call)?.keys.among(call).cloned();
+            let keys = find(call)?.keys.select_from(call).cloned();
             let keys: Vec<Answer> = keys.map(Answer::Bytes).collect();
             match keys.is_empty() {
                 true => Err(Failure::error("The command has no key arguments")),
@@ -89,7 +89,7 @@ fn describe(_: &mut Connection, words: &[Bytes]) -> Result<Answer, Failure> {
         }
         ("COUNT", []) => Ok(Answer::Integer(all().count() as i64)),
         ("DOCS", names) => {
-            let names: Vec<String> = names.iter().map(|name| capitals(name)).collect();
+            let names: Vec<String> = names.iter().map(|name| uppercase(name)).collect();
             let is_wanted =
                 |command: &Command| names.is_empty() || names.iter().any(|name| name == command.name);
             let documented = GROUPS.iter().flat_map(|(group, commands)| {
@@ -147,8 +147,8 @@ fn documentation(group: &str, command: &Command) -> (Answer, Answer) {
     (Answer::text(command.name.to_ascii_lowercase()), map)
 }
 
-fn settings(_: &mut Connection, words: &[Bytes]) -> Result<Answer, Failure> {
-    if capitals(&words[1]) != "GET" {
+fn config_subcommand(_: &mut Connection, words: &[Bytes]) -> Result<Answer, Failure> {
+    if uppercase(&words[1]) != "GET" {
         return Err(unknown_subcommand(words));
     }
     // Limit the total length of the patterns: each is compared with each setting, and no other client is

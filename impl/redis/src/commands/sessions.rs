@@ -1,6 +1,6 @@
 //! The command `KATAKV`, for what Redis lacks: sessions, lost writes and levels.
 
-use super::{Access, AnswerFuture, Command, Run, capitals, unknown_subcommand};
+use super::{Access, AnswerFuture, Command, Run, unknown_subcommand, uppercase};
 use crate::answer::Answer;
 use crate::commands::state::Connection;
 use crate::commands::user::User;
@@ -42,7 +42,7 @@ pub(crate) fn ignores_token(command: &Command) -> bool {
 /// Whether a command can run in the session of a token. The others are about the connection or the server.
 pub(crate) fn takes_token(command: &Command, words: &[Bytes]) -> bool {
     match command.name {
-        "KATAKV" => matches!(capitals(&words[1]).as_str(), "TOKEN" | "SESSION" | "CONFIRM"),
+        "KATAKV" => matches!(uppercase(&words[1]).as_str(), "TOKEN" | "SESSION" | "CONFIRM"),
         "EXEC" => true,
         _ => matches!(command.access, Access::Reads | Access::Writes),
     }
@@ -50,7 +50,7 @@ pub(crate) fn takes_token(command: &Command, words: &[Bytes]) -> bool {
 
 fn run<'a>(connection: &'a mut Connection, user: &'a User, words: &'a [Bytes]) -> AnswerFuture<'a> {
     Box::pin(async move {
-        match (capitals(&words[1]).as_str(), &words[2..]) {
+        match (uppercase(&words[1]).as_str(), &words[2..]) {
             ("TOKEN", []) => Ok(Answer::text(user.session().to_string())),
             // As for `KATAKV WITH`, an empty token has seen nothing.
             ("SESSION", [token]) if token.is_empty() => Ok(Answer::OK),
@@ -73,7 +73,7 @@ fn run<'a>(connection: &'a mut Connection, user: &'a User, words: &'a [Bytes]) -
             }
             ("READS", []) => Ok(Answer::text(format!("{:?}", connection.reads).to_lowercase())),
             ("READS", [wanted]) => {
-                connection.reads = match capitals(wanted).as_str() {
+                connection.reads = match uppercase(wanted).as_str() {
                     "LEADER" => Reads::Leader,
                     "SESSION" => Reads::Session,
                     _ => return Err(Failure::error("reads are of the leader or of the session")),
@@ -86,7 +86,7 @@ fn run<'a>(connection: &'a mut Connection, user: &'a User, words: &'a [Bytes]) -
                 "ordered"
             })),
             ("PIPELINES", [wanted]) => {
-                connection.splits_pipelines = match capitals(wanted).as_str() {
+                connection.splits_pipelines = match uppercase(wanted).as_str() {
                     "ORDERED" => false,
                     "SPLIT" => true,
                     _ => return Err(Failure::error("pipelines are ordered or split")),
@@ -112,9 +112,9 @@ async fn merge(connection: &Connection, user: &User, other: &Session) -> Result<
     }
     let mut session = user.session();
     let lost = connection.client_of(user).merge(&mut session, other).await?;
-    Partition::all().for_each(|partition| user.take_over(partition, &session));
-    let report = |(partition, range)| connection.failed(user, Error::Lost { partition, range });
-    Failure::of_parts(lost.into_iter().map(report).collect()).map_or(Ok(Answer::OK), Err)
+    Partition::all().for_each(|partition| user.adopt_session(partition, &session));
+    let report = |(partition, range)| connection.failure_for(user, Error::Lost { partition, range });
+    Failure::combine(lost.into_iter().map(report).collect()).map_or(Ok(Answer::OK), Err)
 }
 
 /// Waits until the fate of the session's writes is decided, and lists the lost ranges. Each range is reported
@@ -122,7 +122,7 @@ async fn merge(connection: &Connection, user: &User, other: &Session) -> Result<
 async fn confirm(connection: &Connection, user: &User) -> Result<Answer, Failure> {
     let mut session = user.session();
     let lost = connection.client_of(user).confirm(&mut session).await?;
-    Partition::all().for_each(|partition| user.take_over(partition, &session));
+    Partition::all().for_each(|partition| user.adopt_session(partition, &session));
     let reported = lost.into_iter().map(|(partition, range)| {
         connection.observe(user, partition, Observation::Lost(range));
         Answer::text(format!("{partition} {range}"))

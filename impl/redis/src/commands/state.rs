@@ -1,12 +1,12 @@
 //! What a connection remembers for the next command. Commands read and change it.
 
-use super::listing::Listing;
+use super::listing::ListingTimes;
 use super::queue::Queue;
 use super::timeouts::Timeouts;
 use super::user::User;
 use crate::Gateway;
 use crate::answer::Protocol;
-use crate::commands::keyspace::READS_MAX;
+use crate::commands::keyspace::CONCURRENT_READS_MAX;
 use crate::failure::Failure;
 use crate::settings::Reads;
 use katakv_client::client::{AckLevel, Client, Condition, Partition, Session};
@@ -85,7 +85,7 @@ pub(crate) struct Connection {
     pub(crate) has_unread: bool,
     /// Whether this server answers reads even if another node leads the partition.
     pub(crate) reads_anywhere: bool,
-    pub(super) listing: Listing,
+    pub(super) listing: ListingTimes,
     /// Counts the beginnings and the ends of commands. So it is odd while one is being executed.
     pub(crate) activity: Arc<AtomicU64>,
     /// Whether the connection ends once its answers are sent, as after `QUIT` or when its access token has
@@ -122,7 +122,7 @@ impl Connection {
             client: gateway.client.clone(),
             level: gateway.settings.level,
             reads: gateway.settings.reads,
-            reads_together: READS_MAX,
+            reads_together: CONCURRENT_READS_MAX,
             writes_together: usize::MAX,
             splits_pipelines: gateway.settings.split_pipelines,
             one_by_one: 0,
@@ -150,7 +150,7 @@ impl Connection {
             reply_memory: Vec::new(),
             has_unread: false,
             reads_anywhere: false,
-            listing: Listing::new(),
+            listing: ListingTimes::new(),
             activity: Arc::default(),
             quits: false,
         }
@@ -206,7 +206,7 @@ impl Connection {
 
     /// Whether a new connection would behave differently from this one. Libraries reconnect silently, so such
     /// a connection is not closed when it is idle.
-    pub(crate) fn has_something_to_lose(&self) -> bool {
+    pub(crate) fn has_client_state(&self) -> bool {
         let settings = &self.gateway.settings;
         let has_min_read = || {
             self.positions
@@ -229,14 +229,14 @@ impl Connection {
 
     /// Takes memory for a part of the reply, until that is in the output.
     pub(crate) fn take_reply_memory(&mut self, bytes: usize) -> Result<(), Failure> {
-        let memory = self.memory_for(bytes)?;
+        let memory = self.try_reserve_memory(bytes)?;
         self.reply_memory.extend(memory);
         Ok(())
     }
 
     /// Takes `bytes` from the memory budget for replies, and fails instead of waiting. Returns `None` for 0
     /// bytes.
-    pub(crate) fn memory_for(&self, bytes: usize) -> Result<Option<Share>, Failure> {
+    pub(crate) fn try_reserve_memory(&self, bytes: usize) -> Result<Option<Share>, Failure> {
         if bytes == 0 {
             return Ok(None);
         }

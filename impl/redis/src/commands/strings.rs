@@ -1,6 +1,6 @@
 //! Commands on values.
 
-use super::{Command, Keys, Run, capitals, expiry};
+use super::{Command, Keys, Run, expiry, uppercase};
 use crate::answer::Answer;
 use crate::commands::keyspace::{Combine, Detail, Stop, Value, View};
 use crate::failure::Failure;
@@ -46,7 +46,7 @@ pub(super) const COMMANDS: &[Command] = &[
         syntax: "key seconds value",
         summary: "sets a key with a time to live",
         arity: 4,
-        run: Run::Keys(|view, words| set_for(view, words, "EX")),
+        run: Run::Keys(|view, words| set_with_expiry(view, words, "EX")),
         ..Command::WRITES
     },
     Command {
@@ -54,7 +54,7 @@ pub(super) const COMMANDS: &[Command] = &[
         syntax: "key milliseconds value",
         summary: "the same in milliseconds",
         arity: 4,
-        run: Run::Keys(|view, words| set_for(view, words, "PX")),
+        run: Run::Keys(|view, words| set_with_expiry(view, words, "PX")),
         ..Command::WRITES
     },
     Command {
@@ -145,7 +145,7 @@ fn get(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
 }
 
 fn get_all(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
-    view.need(&words[1..], Detail::Value)?;
+    view.require_keys(&words[1..], Detail::Value)?;
     let mut value = |key| Ok(view.get(key)?.map(|value| value.bytes).into());
     words[1..]
         .iter()
@@ -175,7 +175,7 @@ fn set(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
     let mut expiry = None;
     let mut options = words[3..].iter();
     while let Some(option) = options.next() {
-        match capitals(option).as_str() {
+        match uppercase(option).as_str() {
             "NX" if wanted != Some(true) && compared.is_none() => wanted = Some(false),
             "XX" if wanted != Some(false) && compared.is_none() => wanted = Some(true),
             test @ ("IFEQ" | "IFNE") if wanted.is_none() && compared.is_none() => {
@@ -229,8 +229,8 @@ fn set(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
     })
 }
 
-fn set_for(view: &mut View<'_>, words: &[Bytes], unit: &str) -> Result<Answer, Stop> {
-    let name = capitals(&words[0]).to_lowercase();
+fn set_with_expiry(view: &mut View<'_>, words: &[Bytes], unit: &str) -> Result<Answer, Stop> {
+    let name = uppercase(&words[0]).to_lowercase();
     let expires_ms = Some(expiry::deadline(unit, &words[2], view.now_ms, &name)?);
     let bytes = words[3].clone();
     view.put_expiring(&words[1], Value { bytes, expires_ms }, unit);
@@ -269,7 +269,7 @@ fn get_and_delete(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> 
 }
 
 fn get_and_expire(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
-    let option = words.get(2).map(|option| capitals(option)).unwrap_or_default();
+    let option = words.get(2).map(|option| uppercase(option)).unwrap_or_default();
     match (option.as_str(), words.len()) {
         (_, 2) => return get(view, words),
         ("PERSIST", 3) | ("EX" | "PX" | "EXAT" | "PXAT", 4) => {}

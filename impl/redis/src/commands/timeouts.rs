@@ -33,12 +33,12 @@ pub(crate) struct Timeouts {
     /// token.
     tokens: BTreeSet<Option<Name>>,
     /// When the partitions were asked, and what each one serves. `None` until another session has a request.
-    survey: Option<(Instant, Vec<Service>)>,
+    survey: Option<(Instant, Vec<PartitionAvailability>)>,
 }
 
 /// Which requests a partition serves, according to the survey. The default serves nothing.
 #[derive(Default)]
-struct Service {
+struct PartitionAvailability {
     reads: bool,
     /// The position of the replica that has answered, if the partition has no leader to advance it.
     reads_up_to: Option<EntryId>,
@@ -61,7 +61,11 @@ impl Connection {
                 .take()
                 .map(|it| (it.tokens, it.survey))
                 .unwrap_or_default();
-            let nothing = || Partition::all().map(|_| Service::default()).collect();
+            let nothing = || {
+                Partition::all()
+                    .map(|_| PartitionAvailability::default())
+                    .collect()
+            };
             self.timeouts = Some(Timeouts {
                 since: Instant::now(),
                 is_drained: false,
@@ -109,7 +113,7 @@ impl Connection {
             User::of_token(token).unwrap_or_default()
         });
         let needed = |partition, key| self.needed_position(&user, partition, key);
-        let keys = command.keys.among(words);
+        let keys = command.keys.select_from(words);
         let mut positions = Vec::from_iter(keys.map(|key| needed(Partition::of_key(key), Some(key))));
         // Scans have no keys.
         if positions.is_empty() {
@@ -134,7 +138,7 @@ impl Connection {
         partition: Partition,
         key: Option<&Bytes>,
     ) -> (Partition, EntryId) {
-        let seen = user.in_partition(partition).seen.newest;
+        let seen = user.partition_state(partition).seen.newest;
         (partition, seen.max(self.min_read_position(user, partition, key)))
     }
 
@@ -172,13 +176,14 @@ impl Connection {
             .as_ref()
             .is_none_or(|(asked, _)| asked.elapsed() >= timeout)
         {
-            let services = join_all(Partition::all().map(|partition| self.service_of(partition))).await;
+            let services =
+                join_all(Partition::all().map(|partition| self.probe_availability(partition))).await;
             timeouts.survey = Some((Instant::now(), services));
         }
         self.timeouts = Some(timeouts);
     }
 
-    async fn service_of(&self, partition: Partition) -> Service {
+    async fn probe_availability(&self, partition: Partition) -> PartitionAvailability {
         let client = self.client.with_timeout(PROBE_TIMEOUT.min(self.client.timeout()));
         let key = any_key_in(partition);
         let reader = Connection {
@@ -195,7 +200,7 @@ impl Connection {
         };
         let (read, replicated) = tokio::join!(read, replicated);
         let is_timeout = |error: Error| matches!(error, Error::Unavailable { .. } | Error::NotYet { .. });
-        Service {
+        PartitionAvailability {
             reads_up_to: read.as_ref().ok().filter(|_| !has_leader).map(|read| read.at),
             reads: !read.is_err_and(is_timeout),
             writes: !replicated.is_err_and(is_timeout),

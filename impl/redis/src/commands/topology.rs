@@ -95,9 +95,9 @@ impl RedisNodes {
 impl Connection {
     /// Returns the `MOVED` error that redirects a command to its leader, if each node has its own slots and
     /// this node does not answer the command itself.
-    pub(crate) fn moved(&self, command: &Command, words: &[Bytes]) -> Option<Failure> {
+    pub(crate) fn moved_error(&self, command: &Command, words: &[Bytes]) -> Option<Failure> {
         let nodes = self.gateway.nodes.as_ref()?;
-        let mut keys = command.keys.among(words);
+        let mut keys = command.keys.select_from(words);
         let first = keys.next()?;
         let partition = Partition::of_key(first);
         let is_answered_here = (self.reads_anywhere && command.access == Access::Reads)
@@ -108,7 +108,7 @@ impl Connection {
             .then(|| Failure::new(Code::Moved, format_args!("{} {host}:{port}", slot_of_key(first))))
     }
 
-    pub(crate) fn reads_anywhere(&mut self, anywhere: bool) -> Result<Answer, Failure> {
+    pub(crate) fn set_reads_anywhere(&mut self, anywhere: bool) -> Result<Answer, Failure> {
         self.reads_anywhere = anywhere;
         self.reads = if anywhere {
             Reads::Session

@@ -118,7 +118,7 @@ fn execute<'a>(connection: &'a mut Connection, user: &'a User, words: &'a [Bytes
                     .execute_by_partition(user, &queue.calls)
                     .await
                     .map(Answer::List),
-                (true, false) => Err(failure.or_split()),
+                (true, false) => Err(failure.with_split_advice()),
                 (false, _) => Err(failure),
             };
         }

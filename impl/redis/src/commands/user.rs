@@ -62,7 +62,7 @@ impl User {
     }
 
     /// Adopts what a `copy` from [`User::session`] has seen of `partition`.
-    pub(crate) fn take_over(&self, partition: Partition, copy: &Session) {
+    pub(crate) fn adopt_session(&self, partition: Partition, copy: &Session) {
         self.0.session.lock().take_over(partition, copy);
     }
 
@@ -76,7 +76,7 @@ impl User {
     }
 
     /// Returns this user's state in `partition`, in the form that [`katakv_policy::connection`] takes.
-    pub(crate) fn in_partition(&self, partition: Partition) -> rules::User {
+    pub(crate) fn partition_state(&self, partition: Partition) -> rules::User {
         rules::User {
             identity: self.0.identity,
             seen: self.0.session.lock().token(partition),
@@ -112,7 +112,7 @@ impl Connection {
 
     /// Converts the `error` of an operation into the failure for `user`. A loss is reported once: the session
     /// then goes on without the lost writes.
-    pub(crate) fn failed(&self, user: &User, error: Error) -> Failure {
+    pub(crate) fn failure_for(&self, user: &User, error: Error) -> Failure {
         if let Error::Lost { partition, range } = error {
             self.observe(user, partition, Observation::Lost(range));
         }
@@ -126,7 +126,7 @@ impl Connection {
         partition: Partition,
         key: Option<&Bytes>,
     ) -> EntryId {
-        Correct.min_read_position(&self.positions(partition), &user.in_partition(partition), key)
+        Correct.min_read_position(&self.positions(partition), &user.partition_state(partition), key)
     }
 
     /// Locks the connection's positions in `partition`. Take this lock before that of a user's session, never

@@ -39,7 +39,7 @@ impl Connection {
             }
             if let (Ok(command), None) = (&command, &self.queue)
                 && let Run::Keys(run) = command.run
-                && let Ok(Some(_)) = one_partition(command.keys.among(&words))
+                && let Ok(Some(_)) = one_partition(command.keys.select_from(&words))
                 && let Ok(of_token) = token.map(User::of_token).transpose()
                 && of_token.as_ref().is_none_or(|user| self.is_known_cluster(user))
             {
@@ -101,7 +101,7 @@ impl Connection {
             return Err(Failure::new(Code::NoAuth, "Authentication required."));
         }
         self.check_scripts_allowed(command)?;
-        self.moved(command, words).map_or(Ok(command), Err)
+        self.moved_error(command, words).map_or(Ok(command), Err)
     }
 
     /// Executes a command after all earlier ones have ended, or queues it if a transaction is open.

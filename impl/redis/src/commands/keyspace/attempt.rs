@@ -2,8 +2,8 @@
 //! changes, on condition that nothing they have seen has changed.
 
 use super::jobs::{self, Job, Plan};
-use super::moment::Moment;
-use super::{Connection, Detail, Known, Stop, one_partition};
+use super::moment::CommonStateSearch;
+use super::{Connection, Detail, KnownKey, Stop, one_partition};
 use crate::answer::Answer;
 use crate::commands::user::User;
 use crate::failure::{Code, Failure};
@@ -26,19 +26,19 @@ const SCRIPT_KEYS_MAX: usize = 2 * TRANSACTION_PARTS_MAX;
 const ROUNDS_BEFORE_ENTRY: usize = 32;
 
 /// An attempt whose jobs have run, but whose changes are not written yet.
-pub(super) struct Prepared {
+pub(super) struct PreparedAttempt {
     /// The answers and the changes. The transaction is empty if the answers are valid without an entry.
     pub(super) plan: Plan,
     /// The keys that were read, without the bytes of their values. `read_bytes` is the total size of those
     /// values.
-    pub(super) known: BTreeMap<Bytes, Known>,
+    pub(super) known: BTreeMap<Bytes, KnownKey>,
     pub(super) read_bytes: usize,
 }
 
-impl Prepared {
-    pub(super) fn new(plan: Plan, mut known: BTreeMap<Bytes, Known>) -> Prepared {
-        let read_bytes = known.values_mut().map(Known::forget_bytes).sum();
-        Prepared {
+impl PreparedAttempt {
+    pub(super) fn new(plan: Plan, mut known: BTreeMap<Bytes, KnownKey>) -> PreparedAttempt {
+        let read_bytes = known.values_mut().map(KnownKey::forget_bytes).sum();
+        PreparedAttempt {
             plan,
             known,
             read_bytes,
@@ -46,10 +46,10 @@ impl Prepared {
     }
 
     /// The memory that these `answers` of the attempt keep. The answers share the values that were read.
-    pub(super) fn memory_of(&self, answers: &[(Answer, usize)]) -> usize {
+    pub(super) fn answer_memory_bytes(&self, answers: &[(Answer, usize)]) -> usize {
         let whole: usize = answers
             .iter()
-            .map(|(answer, _)| answer.bytes() - size_of::<Answer>())
+            .map(|(answer, _)| answer.memory_bytes() - size_of::<Answer>())
             .sum();
         let held: usize = answers.iter().map(|(_, held)| held).sum();
         whole.min(held + self.read_bytes)
@@ -96,10 +96,10 @@ impl Connection {
         user: &User,
         jobs: &[Arc<Job>],
         must_read: bool,
-    ) -> Result<Prepared, Failure> {
+    ) -> Result<PreparedAttempt, Failure> {
         let mut known = BTreeMap::new();
-        if !must_read && let Some(plan) = jobs::add_up(jobs) {
-            return Ok(Prepared::new(plan, known));
+        if !must_read && let Some(plan) = jobs::plan_without_reads(jobs) {
+            return Ok(PreparedAttempt::new(plan, known));
         }
         let deadline = Instant::now() + self.client.timeout();
         let calls = || jobs.iter().flat_map(|job| &job.calls);
@@ -118,7 +118,7 @@ impl Connection {
         // Without changes or watched keys, further reads can prove that a command has seen one state, so no
         // entry is needed.
         let only_reads = (has_script || is_one_command) && !may_write && watched.is_empty();
-        let mut moment = only_reads.then(|| Moment::new(user, reads, deadline));
+        let mut moment = only_reads.then(|| CommonStateSearch::new(user, reads, deadline));
         let mut plan = loop {
             if !missing.is_empty() {
                 if has_script && (known.len() > SCRIPT_KEYS_MAX || Instant::now() >= deadline) {
@@ -144,7 +144,7 @@ impl Connection {
                     let Some(moment) = &mut moment else { break plan };
                     let seen = &mut plan.transaction.conditions;
                     let keys = Vec::from_iter(seen.iter().map(|seen| seen.key.clone()));
-                    if Box::pin(self.find_moment(moment, &keys, &mut known)).await? {
+                    if Box::pin(self.find_common_state(moment, &keys, &mut known)).await? {
                         if seen.iter().any(|seen| known[&seen.key].version() != seen.version) {
                             continue;
                         }
@@ -169,16 +169,16 @@ impl Connection {
             };
         }
         one_partition(plan.transaction.keys().chain(known.keys().take(1)))?;
-        Ok(Prepared::new(plan, known))
+        Ok(PreparedAttempt::new(plan, known))
     }
 
     /// Tries to prove by reading that the `known` values of `keys` are from one state. Returns `false` if a
     /// log entry has to confirm that instead.
-    async fn find_moment(
+    async fn find_common_state(
         &mut self,
-        moment: &mut Moment<'_>,
+        moment: &mut CommonStateSearch<'_>,
         keys: &[Bytes],
-        known: &mut BTreeMap<Bytes, Known>,
+        known: &mut BTreeMap<Bytes, KnownKey>,
     ) -> Result<bool, Failure> {
         if moment.find(self, keys, known, ROUNDS_BEFORE_ENTRY).await? {
             return Ok(true);
@@ -197,7 +197,7 @@ impl Connection {
         &self,
         user: &User,
         jobs: &[Arc<Job>],
-        Prepared { plan, known, .. }: Prepared,
+        PreparedAttempt { plan, known, .. }: PreparedAttempt,
     ) -> Outcome {
         let Plan { answers, transaction } = plan;
         let answers = Vec::from_iter(answers.into_iter().map(|(answer, _)| answer));
@@ -212,7 +212,7 @@ impl Connection {
             .client_of(user)
             .transact(&mut session, transaction, self.level)
             .await;
-        user.take_over(partition, &session);
+        user.adopt_session(partition, &session);
         if let Err(Error::Conflict { at, .. }) = result {
             self.observe(user, partition, Observation::Read(at));
         }
@@ -223,7 +223,9 @@ impl Connection {
                 self.gateway
                     .batchers
                     .note_entry(partition, at, self.gateway.now_ms());
-                let answers = response.value.map_or(answers, |last| jobs::sums(jobs, last));
+                let answers = response
+                    .value
+                    .map_or(answers, |last| jobs::answers_from_total(jobs, last));
                 let written = Written {
                     partition,
                     at,
@@ -256,7 +258,7 @@ impl Connection {
             Err(error @ Error::OutcomeUnknown { .. }) => {
                 Outcome::Answered(vec![Answer::Failed(error.into()); answers.len()], None)
             }
-            Err(error) => Outcome::Failed(self.failed(user, error)),
+            Err(error) => Outcome::Failed(self.failure_for(user, error)),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Executes commands that have arrived together. As far as any client can tell, they run in order.
 //! Consecutive changes to one partition share a log entry, and reads do not wait for each other.
 
-use super::jobs::{Job, Kind};
+use super::jobs::{Job, JobKind};
 use super::{Call, Connection};
 use crate::answer::Answer;
 use crate::commands::Access;
@@ -18,7 +18,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 /// For how long a connection goes on with a pipeline before it makes sure that its client is still there.
-pub(crate) const SILENCE_MAX: Duration = Duration::from_millis(500);
+pub(crate) const CLIENT_PROBE_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Commands grouped by partition, in order, each with the position of its answer.
 #[derive(Debug, Default)]
@@ -49,7 +49,7 @@ impl Connection {
             let answers = self
                 .execute_in_order(
                     calls,
-                    SILENCE_MAX.min(self.client.timeout()),
+                    CLIENT_PROBE_INTERVAL.min(self.client.timeout()),
                     CallSource::Pipeline,
                 )
                 .await;
@@ -82,7 +82,7 @@ impl Connection {
             )
         };
         let answers = self
-            .in_forks(batches.into_values(), execute)
+            .run_in_forks(batches.into_values(), execute)
             .await
             .into_iter()
             .flatten();
@@ -99,7 +99,7 @@ impl Connection {
 
     /// Runs the work of several partitions concurrently, each in a fork of this connection. Returns the
     /// results in the order of `work`.
-    pub(super) async fn in_forks<W, T: Send + 'static, F>(
+    pub(super) async fn run_in_forks<W, T: Send + 'static, F>(
         &mut self,
         work: impl IntoIterator<Item = W>,
         execute: impl Fn(Connection, W) -> F,
@@ -180,7 +180,7 @@ impl Connection {
     async fn report_losses(&mut self, calls: &[Call], answers: &mut [Answer]) {
         let mut timeout = None;
         for (read, answer) in calls.iter().zip(answers) {
-            let must_check = |it| Correct.must_check_shared_read(&read.user.in_partition(it));
+            let must_check = |it| Correct.must_check_shared_read(&read.user.partition_state(it));
             if read.command.access == Access::Writes || !read.partition().is_some_and(must_check) {
                 continue;
             }
@@ -209,7 +209,7 @@ pub(super) fn first_jobs(calls: &[Call], level: AckLevel, now_ms: u64) -> Vec<Ar
         let job = Job::command(call.clone(), now_ms);
         // At level `leader`, blind writes do not share an entry with other writes, because only the others
         // need a majority.
-        let differs = |first: &Arc<Job>| (first.kind == Kind::Blind) != (job.kind == Kind::Blind);
+        let differs = |first: &Arc<Job>| (first.kind == JobKind::Blind) != (job.kind == JobKind::Blind);
         if level == AckLevel::Leader && jobs.first().is_some_and(differs) {
             break;
         }

@@ -1,6 +1,6 @@
 //! Asks the replicas for keys. The connection records nothing of these reads: `reads.rs` does that, in the commands' order.
 
-use super::{Connection, Detail, Known};
+use super::{Connection, Detail, KnownKey};
 use crate::commands::user::User;
 use crate::failure::Failure;
 use crate::settings::Reads;
@@ -19,21 +19,21 @@ use std::time::Duration;
 const MIN_READ_WAIT: Duration = Duration::from_millis(5);
 
 /// A key, how much is needed of it, and who reads it.
-pub(super) type Wanted<'a> = ((Bytes, Detail), &'a User);
+pub(super) type WantedKey<'a> = ((Bytes, Detail), &'a User);
 
 /// A read that is not recorded yet.
 pub(super) struct Read {
     pub(super) key: Bytes,
     pub(super) detail: Detail,
     /// The inner error says that too little memory is left for the value.
-    pub(super) found: Result<Result<Known, Failure>, Error>,
+    pub(super) found: Result<Result<KnownKey, Failure>, Error>,
     /// The copy of the user's session that the read has advanced.
     pub(super) session: Arc<Session>,
 }
 
 impl Connection {
     /// Reads the keys concurrently, and returns the reads in the order of `keys`.
-    pub(super) async fn read_concurrently(&self, keys: Vec<Wanted<'_>>, reads: Reads) -> Vec<Read> {
+    pub(super) async fn read_concurrently(&self, keys: Vec<WantedKey<'_>>, reads: Reads) -> Vec<Read> {
         let partitions = Vec::from_iter(keys.iter().map(|((key, _), _)| Partition::of_key(key)));
         let mut places = Vec::from_iter(0..keys.len());
         places.sort_by_key(|place| partitions[*place]);
@@ -58,7 +58,7 @@ impl Connection {
         reads: Reads,
     ) -> Vec<Read> {
         let read = |(key, detail), found: Result<_, _>, session| Read {
-            found: found.map(|found| self.keep(found, detail)),
+            found: found.map(|found| self.retain_response(found, detail)),
             key,
             detail,
             session,
@@ -158,15 +158,16 @@ impl Connection {
         Ok(found)
     }
 
-    /// Converts a response into a [`Known`] key. If `detail` keeps the value, its bytes are charged to the
+    /// Converts a response into a [`KnownKey`]. If `detail` keeps the value, its bytes are charged to the
     /// memory budget for replies at once.
-    pub(super) fn keep(&self, found: GetResponse, detail: Detail) -> Result<Known, Failure> {
+    pub(super) fn retain_response(&self, found: GetResponse, detail: Detail) -> Result<KnownKey, Failure> {
         if detail == Detail::Outline {
-            let mut known = Known::new(found, None);
+            let mut known = KnownKey::new(found, None);
             known.forget_bytes();
             return Ok(known);
         }
         let bytes = found.value.as_ref().map_or(0, |value| value.len());
-        self.memory_for(bytes).map(|memory| Known::new(found, memory))
+        self.try_reserve_memory(bytes)
+            .map(|memory| KnownKey::new(found, memory))
     }
 }

@@ -1,7 +1,7 @@
 //! A job is what a client wants done at one moment: a command, a script or a transaction. Several jobs run one after
 //! the other on one view, and their changes become one transaction. Nothing here waits.
 
-use super::{Call, Known, Stop, View};
+use super::{Call, KnownKey, Stop, View};
 use crate::answer::Answer;
 use crate::commands::Access;
 use crate::commands::scripts::Allowance;
@@ -15,9 +15,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// No further job joins an entry once its scripts have run for `ENTRY_TIME`, or its jobs have produced
-/// `ENTRY_BYTES`.
-const ENTRY_TIME: Duration = Duration::from_millis(10);
+/// No further job joins an entry once its scripts have run for `ENTRY_SCRIPT_TIME_MAX`, or its jobs have
+/// produced `ENTRY_BYTES`.
+const ENTRY_SCRIPT_TIME_MAX: Duration = Duration::from_millis(10);
 const ENTRY_BYTES: usize = 4 << 20;
 /// How many bytes the answers of one job may hold of the values that the job has produced.
 const HELD_BYTES_MAX: usize = 32 << 20;
@@ -27,7 +27,7 @@ pub(super) struct Job {
     pub(super) user: User,
     pub(super) calls: Vec<Call>,
     pub(super) watched: Vec<Condition>,
-    pub(super) kind: Kind,
+    pub(super) kind: JobKind,
     /// Whether the job is a transaction, whose answer is a list.
     is_transaction: bool,
     allowance: Allowance,
@@ -41,7 +41,7 @@ pub(super) struct Job {
 
 /// How a job depends on what is stored.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum JobKind {
     /// The job does not depend on stored values, as with `SET`.
     Blind,
     /// The job is this increment or extension. The replicas can compute it, so it needs no condition.
@@ -80,7 +80,7 @@ impl Job {
             calls,
             seeds,
             watched,
-            kind: Kind::Conditional,
+            kind: JobKind::Conditional,
             is_transaction: true,
             allowance,
             is_slow: AtomicBool::new(false),
@@ -89,7 +89,7 @@ impl Job {
             let nothing = BTreeMap::new();
             let mut view = View::new(&nothing, job.calls.len() == 1, now_ms);
             if job.run(&mut view).is_ok() && view.is_independent() {
-                job.kind = view.addition.map_or(Kind::Blind, Kind::Adds);
+                job.kind = view.addition.map_or(JobKind::Blind, JobKind::Adds);
             }
         }
         job
@@ -111,7 +111,7 @@ impl Job {
 
     /// Whether a change of `key` would make this job run again even if it had an entry of its own.
     pub(super) fn depends_on(&self, key: &Bytes) -> bool {
-        self.kind == Kind::Conditional && self.keys().any(|own| own == key)
+        self.kind == JobKind::Conditional && self.keys().any(|own| own == key)
     }
 
     /// Combines the answers of the job's commands into the job's answer.
@@ -130,7 +130,7 @@ impl Job {
         let mut counted = view.made_bytes;
         let mut seeds = self.seeds.iter();
         for call in &self.calls {
-            if !view.fits() || held > HELD_BYTES_MAX {
+            if !view.fits_one_transaction() || held > HELD_BYTES_MAX {
                 if !missing.is_empty() {
                     break;
                 }
@@ -152,10 +152,10 @@ impl Job {
                 }
             };
             if call.command.is_script() {
-                held += answer.bytes();
+                held += answer.memory_bytes();
             } else {
                 // Answers share a value until it is changed.
-                let new = (answer.bytes() - size_of::<Answer>()).min(view.made_bytes - counted);
+                let new = (answer.memory_bytes() - size_of::<Answer>()).min(view.made_bytes - counted);
                 (held, counted) = (held + new, counted + new);
             }
             answers.push(answer);
@@ -170,7 +170,7 @@ impl Job {
 /// Runs as many of the first jobs as fit into one entry, and at least one.
 pub(super) fn run(
     jobs: &[Arc<Job>],
-    known: &BTreeMap<Bytes, Known>,
+    known: &BTreeMap<Bytes, KnownKey>,
     is_alone: bool,
     now_ms: u64,
 ) -> Result<Plan, Stop> {
@@ -185,7 +185,7 @@ pub(super) fn run(
         }
         let ran = job.run(&mut view);
         job.is_slow.store(
-            job.allowance.time.saturating_sub(view.allowance.time) >= ENTRY_TIME,
+            job.allowance.time.saturating_sub(view.allowance.time) >= ENTRY_SCRIPT_TIME_MAX,
             Ordering::Relaxed,
         );
         if place > 0 && view.has_overflowed {
@@ -200,7 +200,7 @@ pub(super) fn run(
             Err(Stop::Missing(keys)) => missing.extend(keys),
             Err(failed) => return Err(failed),
         }
-        let is_late = job.has_script() && began.elapsed() >= ENTRY_TIME;
+        let is_late = job.has_script() && began.elapsed() >= ENTRY_SCRIPT_TIME_MAX;
         if is_late || view.has_overflowed || held.max(view.made_bytes) >= ENTRY_BYTES {
             break;
         }
@@ -213,11 +213,11 @@ pub(super) fn run(
 }
 
 /// Plans a transaction that needs no reads, if all jobs increment one key or all extend one key. The replicas
-/// compute the result, and [`sums`] then derives the answers.
-pub(super) fn add_up(jobs: &[Arc<Job>]) -> Option<Plan> {
+/// compute the result, and [`answers_from_total`] then derives the answers.
+pub(super) fn plan_without_reads(jobs: &[Arc<Job>]) -> Option<Plan> {
     let mut ops: Vec<Op> = Vec::new();
     for job in jobs {
-        let Kind::Adds(op) = &job.kind else { return None };
+        let JobKind::Adds(op) = &job.kind else { return None };
         match (ops.last_mut(), op) {
             (None, _) => ops.push(op.clone()),
             (Some(last), _) if last.key() != op.key() => return None,
@@ -244,15 +244,15 @@ pub(super) fn add_up(jobs: &[Arc<Job>]) -> Option<Plan> {
     })
 }
 
-/// Derives the answers of the jobs that [`add_up`] has combined, from the `last` number or length that they
-/// have produced.
-pub(super) fn sums(jobs: &[Arc<Job>], mut last: i64) -> Vec<Answer> {
+/// Derives the answers of the jobs that [`plan_without_reads`] has combined, from the `last` number or length
+/// that they have produced.
+pub(super) fn answers_from_total(jobs: &[Arc<Job>], mut last: i64) -> Vec<Answer> {
     let mut answers = Vec::with_capacity(jobs.len());
     for job in jobs.iter().rev() {
         answers.push(job.answer(vec![Answer::Integer(last)]));
         last = last.wrapping_sub(match &job.kind {
-            Kind::Adds(Op::Increment { by, .. }) => *by,
-            Kind::Adds(Op::Extend { value, .. }) => value.len() as i64,
+            JobKind::Adds(Op::Increment { by, .. }) => *by,
+            JobKind::Adds(Op::Extend { value, .. }) => value.len() as i64,
             _ => 0,
         });
     }

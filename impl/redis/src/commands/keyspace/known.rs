@@ -28,7 +28,7 @@ pub(crate) struct Outline {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Known {
+pub(crate) struct KnownKey {
     /// The key's outline and version, or `None` if the key does not exist.
     found: Option<(Outline, EntryId)>,
     /// The bytes of the value, with their share of the memory budget for replies.
@@ -52,9 +52,9 @@ impl Value {
 }
 
 /// The default is an absent key.
-impl Default for Known {
-    fn default() -> Known {
-        Known {
+impl Default for KnownKey {
+    fn default() -> KnownKey {
+        KnownKey {
             found: None,
             kept: None,
             at: EntryId::ZERO,
@@ -64,13 +64,13 @@ impl Default for Known {
     }
 }
 
-impl Known {
-    pub(super) fn new(response: GetResponse, memory: Option<Share>) -> Known {
+impl KnownKey {
+    pub(super) fn new(response: GetResponse, memory: Option<Share>) -> KnownKey {
         let outline = response.value.as_ref().map(|bytes| Outline {
             length: bytes.len(),
             expires_ms: response.expires_ms,
         });
-        Known {
+        KnownKey {
             found: outline.zip(response.version),
             kept: response.value.map(|bytes| (bytes, memory.map(Arc::new))),
             at: response.at,

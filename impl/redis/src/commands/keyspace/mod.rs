@@ -23,9 +23,9 @@ mod turns;
 mod view;
 mod write_batcher;
 
-pub(crate) use batches::SILENCE_MAX;
-pub(crate) use known::{Detail, Known, Value};
-pub(crate) use reads::READS_MAX;
+pub(crate) use batches::CLIENT_PROBE_INTERVAL;
+pub(crate) use known::{Detail, KnownKey, Value};
+pub(crate) use reads::CONCURRENT_READS_MAX;
 pub(crate) use split::Combine;
 pub(crate) use view::{Stop, View};
 pub(crate) use write_batcher::WriteBatchers;
@@ -68,7 +68,7 @@ impl Call {
     }
 
     pub(crate) fn keys(&self) -> impl Iterator<Item = &Bytes> {
-        self.command.keys.among(&self.words)
+        self.command.keys.select_from(&self.words)
     }
 
     /// Whether the command changes nothing, and is not a script.
@@ -154,7 +154,7 @@ impl Connection {
     /// Whether the jobs of `user` may go through a write batcher. A batcher knows nothing of the session, so
     /// it cannot notice that the session has lost a write, or belongs to another cluster.
     fn may_join_batcher(&self, user: &User, partition: Partition) -> bool {
-        Correct.may_share_entry(&user.in_partition(partition)) && self.is_known_cluster(user)
+        Correct.may_share_entry(&user.partition_state(partition)) && self.is_known_cluster(user)
     }
 
     /// Makes one attempt to execute a single job, in the session of that job's user.
@@ -165,7 +165,7 @@ impl Connection {
         let client = mem::replace(&mut self.client, hurried);
         let outcome = async {
             let prepared = self.prepare(user, jobs, must_read).await?;
-            self.take_reply_memory(prepared.memory_of(&prepared.plan.answers))?;
+            self.take_reply_memory(prepared.answer_memory_bytes(&prepared.plan.answers))?;
             if !prepared.plan.transaction.ops.is_empty() {
                 deadline.check(self)?;
             }

@@ -6,7 +6,7 @@
 //! too large for that are requested at the same time, and a node answers reads that arrive together from one
 //! state.
 
-use super::{Connection, Detail, Known, READS_MAX};
+use super::{CONCURRENT_READS_MAX, Connection, Detail, KnownKey};
 use crate::commands::user::User;
 use crate::failure::{Code, Failure};
 use crate::settings::Reads;
@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tokio::time::{Instant, timeout_at};
 
 /// The search for a state that has all keys of one request as they were read.
-pub(super) struct Moment<'a> {
+pub(super) struct CommonStateSearch<'a> {
     user: &'a User,
     reads: Reads,
     deadline: Instant,
@@ -29,9 +29,9 @@ pub(super) struct Moment<'a> {
     changing: BTreeSet<Bytes>,
 }
 
-impl<'a> Moment<'a> {
-    pub(super) fn new(user: &'a User, reads: Reads, deadline: Instant) -> Moment<'a> {
-        Moment {
+impl<'a> CommonStateSearch<'a> {
+    pub(super) fn new(user: &'a User, reads: Reads, deadline: Instant) -> CommonStateSearch<'a> {
+        CommonStateSearch {
             user,
             reads,
             deadline,
@@ -47,11 +47,11 @@ impl<'a> Moment<'a> {
         &mut self,
         connection: &Connection,
         keys: &[Bytes],
-        known: &mut BTreeMap<Bytes, Known>,
+        known: &mut BTreeMap<Bytes, KnownKey>,
         rounds: usize,
     ) -> Result<bool, Failure> {
         for _ in 0..rounds {
-            let behind = self.behind(keys, known);
+            let behind = self.keys_to_recheck(keys, known);
             if behind.is_empty() {
                 return Ok(true);
             }
@@ -68,12 +68,12 @@ impl<'a> Moment<'a> {
             self.read_again(connection, present, known).await?;
             self.check_absences(connection, absent, known).await?;
         }
-        Ok(self.behind(keys, known).is_empty())
+        Ok(self.keys_to_recheck(keys, known).is_empty())
     }
 
     /// Returns the keys that must be checked again: those that are not known to have lasted until the
     /// earliest state that can have had all of `keys`.
-    pub(super) fn behind(&self, keys: &[Bytes], known: &BTreeMap<Bytes, Known>) -> Vec<Bytes> {
+    pub(super) fn keys_to_recheck(&self, keys: &[Bytes], known: &BTreeMap<Bytes, KnownKey>) -> Vec<Bytes> {
         let since = keys.iter().map(|key| known[key].since);
         let moment = since.fold(self.not_before, EntryId::max);
         Vec::from_iter(keys.iter().filter(|key| known[*key].at < moment).cloned())
@@ -84,7 +84,7 @@ impl<'a> Moment<'a> {
         &mut self,
         connection: &Connection,
         keys: Vec<Bytes>,
-        known: &mut BTreeMap<Bytes, Known>,
+        known: &mut BTreeMap<Bytes, KnownKey>,
     ) -> Result<(), Failure> {
         let mut again = Vec::new();
         let mut versions = Vec::new();
@@ -103,7 +103,7 @@ impl<'a> Moment<'a> {
         }
         // The leader answers only a limited number of linearizable reads from one state, so use session reads
         // for more. The session has read at the leader, so any replica that answers is new enough.
-        let reads = if again.len() > READS_MAX {
+        let reads = if again.len() > CONCURRENT_READS_MAX {
             Reads::Session
         } else {
             self.reads
@@ -124,11 +124,11 @@ impl<'a> Moment<'a> {
         &mut self,
         connection: &Connection,
         keys: Vec<Bytes>,
-        known: &mut BTreeMap<Bytes, Known>,
+        known: &mut BTreeMap<Bytes, KnownKey>,
     ) -> Result<(), Failure> {
-        for keys in keys.chunks(READS_MAX) {
+        for keys in keys.chunks(CONCURRENT_READS_MAX) {
             let check = |key: &Bytes| {
-                let Known { at: since, node, .. } = known[key];
+                let KnownKey { at: since, node, .. } = known[key];
                 connection
                     .client
                     .check_absence(key.clone(), Absence { since }, node)

@@ -4,8 +4,8 @@
 //! If they are, all of them were true between the two rounds. One partition needs no second round, if it is read between
 //! those of the others. So the keys of one partition may change all the time.
 
-use super::moment::{Moment, changing_too_fast};
-use super::{Call, Connection, Detail, Job, Known, READS_MAX, Stop, View};
+use super::moment::{CommonStateSearch, changing_too_fast};
+use super::{CONCURRENT_READS_MAX, Call, Connection, Detail, Job, KnownKey, Stop, View};
 use crate::answer::Answer;
 use crate::commands::user::User;
 use crate::failure::Failure;
@@ -24,16 +24,16 @@ const ROUNDS_MIN: usize = 8;
 const ROUNDS_BEFORE_TRANSACTION: usize = 4;
 
 /// The keys of one partition.
-struct Part {
+struct PartitionKeys {
     partition: Partition,
     keys: Vec<Bytes>,
-    known: BTreeMap<Bytes, Known>,
+    known: BTreeMap<Bytes, KnownKey>,
 }
 
-impl Part {
+impl PartitionKeys {
     fn fits_one_request(&self) -> bool {
         let key_bytes: usize = self.keys.iter().map(|key| key.len()).sum();
-        let outlines = self.known.values().filter_map(Known::outline);
+        let outlines = self.known.values().filter_map(KnownKey::outline);
         let value_bytes: usize = outlines.map(|outline| outline.length).sum();
         self.keys.len() <= READ_KEYS_MAX && key_bytes.max(value_bytes) <= READ_BYTES_MAX
     }
@@ -43,11 +43,13 @@ impl Connection {
     pub(super) async fn read_at_one_moment(&mut self, call: &Call) -> Result<Answer, Failure> {
         let keys = BTreeSet::from_iter(call.keys().map(|key| (Partition::of_key(key), key)));
         let keys = Vec::from_iter(keys);
-        let parts = keys.chunk_by(|one, next| one.0 == next.0).map(|keys| Part {
-            partition: keys[0].0,
-            keys: keys.iter().map(|(_, key)| (*key).clone()).collect(),
-            known: BTreeMap::new(),
-        });
+        let parts = keys
+            .chunk_by(|one, next| one.0 == next.0)
+            .map(|keys| PartitionKeys {
+                partition: keys[0].0,
+                keys: keys.iter().map(|(_, key)| (*key).clone()).collect(),
+                known: BTreeMap::new(),
+            });
         let mut parts = Vec::from_iter(parts);
         let began = Instant::now();
         let rounds = if parts.len() == 1 {
@@ -68,7 +70,8 @@ impl Connection {
         // Align the partitions only if order matters: session reads follow no real-time order, and split
         // transactions have no order to keep.
         if parts.len() > 1 && self.reads == Reads::Leader && !self.gateway.settings.split_transactions {
-            self.align(&call.user, &mut parts, began).await?;
+            self.reread_until_consistent(&call.user, &mut parts, began)
+                .await?;
         }
         let known = BTreeMap::from_iter(parts.into_iter().flat_map(|part| part.known));
         match (call.run)(&mut View::new(&known, false, self.gateway.now_ms()), &call.words) {
@@ -83,19 +86,19 @@ impl Connection {
     async fn read_part(
         &self,
         user: &User,
-        part: &mut Part,
+        part: &mut PartitionKeys,
         began: Instant,
         rounds: usize,
     ) -> Result<bool, Failure> {
         let keys = part.keys.iter().map(|key| (key.clone(), Detail::Value));
         self.load(user, keys.collect(), self.reads, &mut part.known)
             .await?;
-        let mut moment = Moment::new(user, self.reads, began + self.client.timeout());
+        let mut moment = CommonStateSearch::new(user, self.reads, began + self.client.timeout());
         // This many keys were read in several requests. One request for all of them reads one state, however
         // fast they change. The replica has the keys in its cache by now, so that request does not hold up
         // others for long.
-        if part.keys.len() > READS_MAX
-            && !moment.behind(&part.keys, &part.known).is_empty()
+        if part.keys.len() > CONCURRENT_READS_MAX
+            && !moment.keys_to_recheck(&part.keys, &part.known).is_empty()
             && part.fits_one_request()
         {
             moment
@@ -106,7 +109,12 @@ impl Connection {
     }
 
     /// Reads again until the values of all `parts` are known to have been current at the same time.
-    async fn align(&self, user: &User, parts: &mut [Part], began: Instant) -> Result<(), Failure> {
+    async fn reread_until_consistent(
+        &self,
+        user: &User,
+        parts: &mut [PartitionKeys],
+        began: Instant,
+    ) -> Result<(), Failure> {
         let mut changing = None;
         for round in 0.. {
             if round >= ROUNDS_MIN && began.elapsed() >= self.client.timeout() / 5 {
@@ -130,10 +138,10 @@ impl Connection {
     async fn refresh(
         &self,
         user: &User,
-        part: &mut Part,
+        part: &mut PartitionKeys,
         began: Instant,
     ) -> Result<Option<Partition>, Failure> {
-        let mut moment = Moment::new(user, Reads::Leader, began + self.client.timeout());
+        let mut moment = CommonStateSearch::new(user, Reads::Leader, began + self.client.timeout());
         moment.not_before = self.get(user, part.partition, None, Reads::Leader).await?.at;
         moment.find(self, &part.keys, &mut part.known, usize::MAX).await?;
         Ok(moment.has_changed.then_some(part.partition))
@@ -143,5 +151,5 @@ impl Connection {
 /// Returns the results of all partitions, or one error that reports all their losses.
 fn collect_results<T>(results: Vec<Result<T, Failure>>) -> Result<Vec<T>, Failure> {
     let failures = results.iter().filter_map(|result| result.as_ref().err().cloned());
-    Failure::of_parts(failures.collect()).map_or_else(|| results.into_iter().collect(), Err)
+    Failure::combine(failures.collect()).map_or_else(|| results.into_iter().collect(), Err)
 }

@@ -45,22 +45,22 @@ impl Connection {
         if combine == Combine::List {
             return self.read_at_one_moment(&call).await;
         }
-        let parts = parts(&call.words, call.command.keys.step.into());
+        let parts = split_by_partition(&call.words, call.command.keys.step.into());
         if combine == Combine::Ok && parts.len() > 1 && !self.gateway.settings.split_transactions {
-            one_partition(call.keys()).map_err(Failure::or_split)?;
+            one_partition(call.keys()).map_err(Failure::with_split_advice)?;
             return Err(Failure::error(
                 "refused: the command changes more than one transaction may. Split it",
             )
-            .or_split());
+            .with_split_advice());
         }
         let mut batches = Batches::default();
         for (place, (partition, part)) in parts.iter().enumerate() {
-            batches.push(*partition, place, part.of(&call));
+            batches.push(*partition, place, part.to_call(&call));
         }
         let answers = self.execute_batches(batches, CallSource::Command).await;
         let places = parts.into_iter().map(|(_, part)| part.places);
         let answers = answers.into_iter().zip(places).collect();
-        combine.all(call.command.access, answers)
+        combine.merge_answers(call.command.access, answers)
     }
 
     /// Executes a transaction whose keys are in several partitions. Each partition executes its commands, or
@@ -72,8 +72,8 @@ impl Connection {
     ) -> Result<Vec<Answer>, Failure> {
         // A partition's calls, each with the position of the original call, and the positions of its keys in
         // that call.
-        type Pieces = (Vec<Call>, Vec<(usize, Vec<usize>)>);
-        let mut partitions: BTreeMap<Option<Partition>, Pieces> = BTreeMap::new();
+        type PartitionCalls = (Vec<Call>, Vec<(usize, Vec<usize>)>);
+        let mut partitions: BTreeMap<Option<Partition>, PartitionCalls> = BTreeMap::new();
         for (whole, call) in calls.iter().enumerate() {
             let mut add = |partition, call, places| {
                 let (calls, all_places) = partitions.entry(partition).or_default();
@@ -83,8 +83,8 @@ impl Connection {
             match call.command.run {
                 Run::EachKey(..) => {
                     check_lengths(call)?;
-                    for (partition, part) in parts(&call.words, call.command.keys.step.into()) {
-                        add(Some(partition), part.of(call), part.places);
+                    for (partition, part) in split_by_partition(&call.words, call.command.keys.step.into()) {
+                        add(Some(partition), part.to_call(call), part.places);
                     }
                 }
                 _ if call.command.is_script() && call.partition().is_none() => {
@@ -94,16 +94,16 @@ impl Connection {
             }
         }
         let mut pieces = vec![Vec::new(); calls.len()];
-        let has_script = |(calls, _): &&Pieces| calls.iter().any(|call| call.command.is_script());
-        let allowance = Allowance::one_of(partitions.values().filter(has_script).count());
-        let execute = |mut fork: Connection, (calls, places): Pieces| {
+        let has_script = |(calls, _): &&PartitionCalls| calls.iter().any(|call| call.command.is_script());
+        let allowance = Allowance::per_part(partitions.values().filter(has_script).count());
+        let execute = |mut fork: Connection, (calls, places): PartitionCalls| {
             let user = user.clone();
             async move {
                 let answers = fork.execute_atomically(&user, calls, Vec::new(), allowance).await;
                 ((answers, places), fork)
             }
         };
-        for (answers, places) in self.in_forks(partitions.into_values(), execute).await {
+        for (answers, places) in self.run_in_forks(partitions.into_values(), execute).await {
             let answers = match answers {
                 Answer::List(answers) => answers,
                 failed => vec![failed; places.len()],
@@ -113,7 +113,7 @@ impl Connection {
             }
         }
         let whole = |(call, mut pieces): (&Call, Vec<(Answer, Vec<usize>)>)| match call.command.run {
-            Run::EachKey(_, combine) => combine.all(call.command.access, pieces).into(),
+            Run::EachKey(_, combine) => combine.merge_answers(call.command.access, pieces).into(),
             _ => pieces.pop().map_or(Answer::Null, |(answer, _)| answer),
         };
         Ok(calls.iter().zip(pieces).map(whole).collect())
@@ -121,7 +121,7 @@ impl Connection {
 }
 
 impl Part {
-    fn of(&self, whole: &Call) -> Call {
+    fn to_call(&self, whole: &Call) -> Call {
         let words = self.words.clone();
         Call::new(whole.command, whole.run, words, &whole.user)
     }
@@ -130,7 +130,7 @@ impl Part {
 impl Combine {
     /// Combines the answers to a command's parts, each with the positions of its keys, into the command's
     /// answer.
-    fn all(self, access: Access, answers: Vec<(Answer, Vec<usize>)>) -> Result<Answer, Failure> {
+    fn merge_answers(self, access: Access, answers: Vec<(Answer, Vec<usize>)>) -> Result<Answer, Failure> {
         let mut count = 0;
         let mut list = BTreeMap::new();
         let mut failures = Vec::new();
@@ -144,7 +144,7 @@ impl Combine {
             }
         }
         let is_partly_written = access == Access::Writes && failures.len() < parts;
-        if let Some(mut failure) = Failure::of_parts(failures) {
+        if let Some(mut failure) = Failure::combine(failures) {
             // Unlike a refusal, errors such as `LOST` and `CLUSTERDOWN` claim that nothing was done, so
             // correct that.
             if is_partly_written && !failure.is_refused() {
@@ -176,7 +176,7 @@ fn check_lengths(call: &Call) -> Result<(), Failure> {
 }
 
 /// Splits a command into parts by partition. Each key comes with the `step - 1` words after it.
-fn parts(words: &[Bytes], step: usize) -> Vec<(Partition, Part)> {
+fn split_by_partition(words: &[Bytes], step: usize) -> Vec<(Partition, Part)> {
     let Some((name, arguments)) = words.split_first() else {
         return Vec::new();
     };
@@ -214,7 +214,7 @@ mod tests {
             [format!("key:{number}").into(), value]
         });
         let words: Vec<Bytes> = std::iter::once("MSET".into()).chain(pairs).collect();
-        let (mut places, all) = (Vec::new(), parts(&words, 2));
+        let (mut places, all) = (Vec::new(), split_by_partition(&words, 2));
         assert!(
             all.len() < 2 * 20_000 / TRANSACTION_PARTS_MAX,
             "they are as large as possible"
@@ -248,7 +248,7 @@ mod tests {
             (Combine::Ok, Answer::OK, failed.clone(), failed),
         ] {
             assert_eq!(
-                Answer::from(combine.all(Access::Reads, vec![(one, vec![0, 2]), (other, vec![1])])),
+                Answer::from(combine.merge_answers(Access::Reads, vec![(one, vec![0, 2]), (other, vec![1])])),
                 whole
             );
         }

@@ -1,6 +1,6 @@
 use super::batches::first_jobs;
-use super::jobs::{self, Kind, Plan};
-use super::moment::Moment;
+use super::jobs::{self, JobKind, Plan};
+use super::moment::CommonStateSearch;
 use super::*;
 use crate::commands::{self, Run};
 use crate::connection::tests::connect;
@@ -40,11 +40,11 @@ pub(super) fn jobs(text: &str) -> Vec<Arc<Job>> {
 }
 
 /// As read `at`, `a` is 5 since e1:3 and has a deadline. There is no `b`.
-pub(super) fn known(at: EntryId) -> BTreeMap<Bytes, Known> {
+pub(super) fn known(at: EntryId) -> BTreeMap<Bytes, KnownKey> {
     [("a".into(), read(Some("5"), at)), ("b".into(), read(None, at))].into()
 }
 
-pub(super) fn read(value: Option<&str>, at: EntryId) -> Known {
+pub(super) fn read(value: Option<&str>, at: EntryId) -> KnownKey {
     let response = GetResponse {
         value: value.map(Bytes::from),
         version: value.map(|_| id(1, 3)),
@@ -52,7 +52,7 @@ pub(super) fn read(value: Option<&str>, at: EntryId) -> Known {
         at,
         node: NodeId(0),
     };
-    Known::new(response, None)
+    KnownKey::new(response, None)
 }
 
 fn run(text: &str) -> Result<Plan, Stop> {
@@ -207,7 +207,7 @@ async fn each_run_of_a_script_draws_the_same_numbers_and_each_script_others() {
 #[test]
 fn only_a_command_that_looks_at_the_bytes_of_a_value_needs_them() {
     let mut known = known(id(1, 5));
-    known.values_mut().map(Known::forget_bytes).for_each(drop);
+    known.values_mut().map(KnownKey::forget_bytes).for_each(drop);
     let without_bytes = |text| jobs::run(&jobs(text), &known, false, 1000);
     let text = "EXISTS a b;TYPE a;STRLEN a;TTL a;MEMORY USAGE a;SETNX a 1;GET b;SET a 1 XX KEEPTTL;DEL a";
     assert_eq!(without_bytes(text).unwrap().answers, run(text).unwrap().answers);
@@ -237,11 +237,14 @@ fn the_replicas_add_up_what_all_jobs_add_to_one_key() {
         ("INCR a&INCR a", "", ""),
         (&format!("APPEND a {long};APPEND a x"), "", ""),
     ] {
-        let ops = jobs::add_up(&jobs(text)).unwrap_or_default().transaction.ops;
-        let kinds = Vec::from_iter(ops.into_iter().map(Kind::Adds));
+        let ops = jobs::plan_without_reads(&jobs(text))
+            .unwrap_or_default()
+            .transaction
+            .ops;
+        let kinds = Vec::from_iter(ops.into_iter().map(JobKind::Adds));
         assert!(jobs(same_as).iter().map(|job| &job.kind).eq(&kinds), "{text:.40}");
         assert!(
-            kinds.is_empty() || shown(&jobs::sums(&jobs(text), 9)) == answers,
+            kinds.is_empty() || shown(&jobs::answers_from_total(&jobs(text), 9)) == answers,
             "{text}"
         );
     }
@@ -273,9 +276,13 @@ fn reads_are_of_one_moment_if_one_state_had_all_their_values() {
         let mut known = known(id(1, 5));
         known.insert("b".into(), read(None, id(1, absent_at)));
         let user = Default::default();
-        let moment = Moment::new(&user, crate::Reads::Leader, tokio::time::Instant::now());
+        let moment = CommonStateSearch::new(&user, crate::Reads::Leader, tokio::time::Instant::now());
         let keys = Vec::from_iter(known.keys().cloned());
-        assert_eq!(moment.behind(&keys, &known).is_empty(), is_one, "{absent_at}");
+        assert_eq!(
+            moment.keys_to_recheck(&keys, &known).is_empty(),
+            is_one,
+            "{absent_at}"
+        );
     }
 }
 

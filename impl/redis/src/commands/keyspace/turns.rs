@@ -23,18 +23,18 @@ const ROUND_MS: u64 = 64;
 const SHARE_ENTRIES: u32 = 16;
 const SHARE_MS: u64 = 24;
 /// For how long a rival's change, or an entry of another process, affects the pauses.
-const REMEMBERED_MS: u64 = 256;
+const RIVAL_REMEMBERED_MS: u64 = 256;
 
 /// Detects other writers in a partition's log, from gaps between the successful entries of this process.
 #[derive(Debug, Default)]
-pub(super) struct Traffic {
+pub(super) struct RivalDetector {
     last: Index,
     /// When another writer's entry was last found between two entries of this process.
     foreign_ms: u64,
 }
 
-impl Traffic {
-    pub(super) fn note(&mut self, own: Index, now_ms: u64) {
+impl RivalDetector {
+    pub(super) fn note_own_entry(&mut self, own: Index, now_ms: u64) {
         if self.last != Index::ZERO && own.0.saturating_sub(self.last.0) > 1 {
             self.foreign_ms = now_ms;
         }
@@ -58,7 +58,7 @@ pub(super) struct Turn {
 
 impl Turn {
     /// Records that a job has arrived while no other job waits for the slot.
-    pub(super) fn arrive(&mut self, now_ms: u64) {
+    pub(super) fn note_arrival(&mut self, now_ms: u64) {
         if now_ms.abs_diff(self.active_ms) >= GAP_MS {
             (self.busy_since_ms, self.written) = (now_ms, None);
         }
@@ -67,18 +67,18 @@ impl Turn {
 
     /// Records that a key of the slot was read with `version`. A version newer than our last entry shows a
     /// rival.
-    pub(super) fn see(&mut self, version: EntryId, now_ms: u64) {
+    pub(super) fn note_version(&mut self, version: EntryId, now_ms: u64) {
         if self.written.is_some_and(|own| own < version) {
-            self.lose(now_ms);
+            self.note_conflict(now_ms);
         }
     }
 
-    pub(super) fn lose(&mut self, now_ms: u64) {
+    pub(super) fn note_conflict(&mut self, now_ms: u64) {
         self.rival_ms = now_ms;
     }
 
     /// Records that an attempt has written the entry `at`. An entry counts once, however many jobs it has.
-    pub(super) fn win(&mut self, at: EntryId, began_ms: u64, now_ms: u64) {
+    pub(super) fn note_written(&mut self, at: EntryId, began_ms: u64, now_ms: u64) {
         if self.written.replace(at) == Some(at) {
             return;
         }
@@ -91,8 +91,8 @@ impl Turn {
     }
 
     /// Returns how long the slot's next entry must wait, in milliseconds.
-    pub(super) fn pause_ms(&self, traffic: &Traffic, now_ms: u64) -> u64 {
-        let is_recent = |sign_ms: u64| now_ms.abs_diff(sign_ms) < REMEMBERED_MS;
+    pub(super) fn pause_ms(&self, traffic: &RivalDetector, now_ms: u64) -> u64 {
+        let is_recent = |sign_ms: u64| now_ms.abs_diff(sign_ms) < RIVAL_REMEMBERED_MS;
         let left = |period: u64| period - now_ms % period;
         let is_busy = now_ms.saturating_sub(self.busy_since_ms) >= BUSY_MS;
         let has_had_share =
@@ -130,13 +130,13 @@ mod tests {
             (480, 128, 16, &[5, 7], 0, 0),
             (480, 128, 8, &[5, 6, 4, 7], 0, 0),
         ] {
-            let (mut turn, mut traffic, now) = (Turn::default(), Traffic::default(), START + now);
+            let (mut turn, mut traffic, now) = (Turn::default(), RivalDetector::default(), START + now);
             (now - busy_for..=now)
                 .step_by(step)
-                .for_each(|ms| turn.arrive(ms));
+                .for_each(|ms| turn.note_arrival(ms));
             entries
                 .iter()
-                .for_each(|own| traffic.note(Index(*own), now - ago));
+                .for_each(|own| traffic.note_own_entry(Index(*own), now - ago));
             assert_eq!(
                 turn.pause_ms(&traffic, now),
                 pause,
@@ -156,13 +156,13 @@ mod tests {
             (16, 0, 2, 64, 0),
         ] {
             let mut turn = Turn::default();
-            turn.see(id(9), START - 10);
-            turn.win(id(1), START - 9, START - 1);
-            turn.see(id(version), START);
+            turn.note_version(id(9), START - 10);
+            turn.note_written(id(1), START - 9, START - 1);
+            turn.note_version(id(version), START);
             for index in (0..entries).flat_map(|number| [3 + number; 2]) {
-                turn.win(id(index), START + 30 - each_ms, START + 30);
+                turn.note_written(id(index), START + 30 - each_ms, START + 30);
             }
-            let paused = turn.pause_ms(&Traffic::default(), START + now);
+            let paused = turn.pause_ms(&RivalDetector::default(), START + now);
             assert_eq!(paused, pause, "{entries} {each_ms} {version} {now}");
         }
     }

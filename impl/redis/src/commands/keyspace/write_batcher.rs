@@ -5,11 +5,11 @@
 //! conflict or a slow script holds up only its own slot. A batcher exists while it has work. It has a task of
 //! its own, because any of its clients may leave.
 
-use super::attempt::{Outcome, Prepared, Written};
+use super::attempt::{Outcome, PreparedAttempt, Written};
 use super::deadline::Deadline;
-use super::jobs::{Job, Kind};
-use super::turns::{Traffic, Turn};
-use super::{Connection, Known};
+use super::jobs::{Job, JobKind};
+use super::turns::{RivalDetector, Turn};
+use super::{Connection, KnownKey};
 use crate::Gateway;
 use crate::answer::Answer;
 use crate::commands::user::User;
@@ -33,20 +33,20 @@ use tokio::time::sleep;
 const CONFLICTS_MAX: u32 = 2;
 
 #[derive(Default)]
-pub(crate) struct WriteBatchers([Mutex<OfPartition>; PARTITIONS as usize]);
+pub(crate) struct WriteBatchers([Mutex<PartitionBatchers>; PARTITIONS as usize]);
 
 #[derive(Default)]
-struct OfPartition {
+struct PartitionBatchers {
     /// The running write batchers, each with the tickets that have arrived since its last attempt began.
-    open: Vec<(Name, Vec<Ticket>)>,
+    open: Vec<(BatcherId, Vec<Ticket>)>,
     turns: BTreeMap<u16, Turn>,
-    traffic: Traffic,
+    traffic: RivalDetector,
 }
 
 /// Identifies a write batcher by what its jobs have in common. The access token is included, so that nobody's
 /// write is sent with another's token.
 #[derive(Clone, Copy, PartialEq, Eq)]
-struct Name {
+struct BatcherId {
     slot: Option<u16>,
     level: AckLevel,
     token: Option<AccessToken>,
@@ -59,26 +59,28 @@ struct Ticket {
     fork: Box<Connection>,
     deadline: Deadline,
     conflicts: u32,
-    done: oneshot::Sender<(Served, Box<Connection>, Deadline)>,
+    done: oneshot::Sender<(TicketResult, Box<Connection>, Deadline)>,
 }
 
 /// A batcher's result for a ticket: the answers of its first jobs. `Err` means that nothing was done, and has
 /// the failure if there was one.
-type Served = Result<Vec<Answer>, Option<Failure>>;
+type TicketResult = Result<Vec<Answer>, Option<Failure>>;
 
 impl WriteBatchers {
-    fn of(&self, partition: Partition) -> MutexGuard<'_, OfPartition> {
+    fn lock_partition(&self, partition: Partition) -> MutexGuard<'_, PartitionBatchers> {
         self.0[usize::from(partition.0)].lock()
     }
 
     /// Records that this process has appended the entry `at`, and that the entry has not lost to a rival.
     pub(super) fn note_entry(&self, partition: Partition, at: EntryId, now_ms: u64) {
-        self.of(partition).traffic.note(at.index, now_ms);
+        self.lock_partition(partition)
+            .traffic
+            .note_own_entry(at.index, now_ms);
     }
 }
 
-impl OfPartition {
-    fn find(&self, name: Name) -> Option<usize> {
+impl PartitionBatchers {
+    fn find(&self, name: BatcherId) -> Option<usize> {
         self.open.iter().position(|(open, _)| *open == name)
     }
 
@@ -93,19 +95,19 @@ impl OfPartition {
 
     /// Adds `ticket` to its batcher. Returns the batcher's name if the batcher is new, and the caller must
     /// start it.
-    fn enter(&mut self, ticket: Ticket, now_ms: u64) -> Option<Name> {
+    fn add_ticket(&mut self, ticket: Ticket, now_ms: u64) -> Option<BatcherId> {
         let slot = Some(ticket.slot);
         let level = ticket.fork.level;
         let token = ticket.fork.access_token;
-        let mut name = Name { slot, level, token };
+        let mut name = BatcherId { slot, level, token };
         let is_open = self.find(name).is_some();
         if !is_open {
-            self.turn(ticket.slot).arrive(now_ms);
+            self.turn(ticket.slot).note_arrival(now_ms);
         }
         // A blind write takes its turn too, or other servers would never get theirs. But at level `leader` it
         // must not wait behind a conditional write, which needs a majority.
         let takes_turn = level != AckLevel::Leader && (is_open || self.pause_ms(ticket.slot, now_ms) > 0);
-        if !takes_turn && ticket.jobs.iter().all(|job| job.kind == Kind::Blind) {
+        if !takes_turn && ticket.jobs.iter().all(|job| job.kind == JobKind::Blind) {
             name.slot = None;
         }
         if let Some(place) = self.find(name) {
@@ -125,7 +127,7 @@ impl Connection {
         key: &Bytes,
         jobs: &[Arc<Job>],
         deadline: &mut Deadline,
-    ) -> Served {
+    ) -> TicketResult {
         let partition = Partition::of_key(key);
         let (done, served) = oneshot::channel();
         let ticket = Ticket {
@@ -137,7 +139,11 @@ impl Connection {
             done,
         };
         let now_ms = self.gateway.now_ms();
-        let new = self.gateway.batchers.of(partition).enter(ticket, now_ms);
+        let new = self
+            .gateway
+            .batchers
+            .lock_partition(partition)
+            .add_ticket(ticket, now_ms);
         if let Some(name) = new {
             let batcher = WriteBatcher {
                 gateway: Arc::clone(&self.gateway),
@@ -160,7 +166,7 @@ impl Connection {
 }
 
 impl Ticket {
-    fn end(self, served: Served) {
+    fn end(self, served: TicketResult) {
         // Ignore an error: the client may have left.
         let _ = self.done.send((served, self.fork, self.deadline));
     }
@@ -176,7 +182,7 @@ impl Ticket {
     fn may_read(&self, partition: Partition, at: EntryId, jobs: usize) -> bool {
         let positions = self.fork.positions(partition);
         self.users(jobs)
-            .all(|user| Correct.may_share_read(&positions, &user.in_partition(partition), at))
+            .all(|user| Correct.may_share_read(&positions, &user.partition_state(partition), at))
     }
 
     fn is_over(&self) -> bool {
@@ -187,7 +193,7 @@ impl Ticket {
 struct WriteBatcher {
     gateway: Arc<Gateway>,
     partition: Partition,
-    name: Name,
+    name: BatcherId,
     /// The waiting tickets, in the order in which they are served.
     tickets: Vec<Ticket>,
     must_read: bool,
@@ -206,14 +212,14 @@ impl WriteBatcher {
         }
     }
 
-    fn shared(&self) -> MutexGuard<'_, OfPartition> {
-        self.gateway.batchers.of(self.partition)
+    fn shared(&self) -> MutexGuard<'_, PartitionBatchers> {
+        self.gateway.batchers.lock_partition(self.partition)
     }
 
     /// Takes the tickets that have arrived, and returns whether there is any work. If there is none, the
     /// batcher is closed.
     fn take_arrivals(&mut self) -> bool {
-        let mut shared = self.gateway.batchers.of(self.partition);
+        let mut shared = self.gateway.batchers.lock_partition(self.partition);
         let place = shared.find(self.name).expect("only its task closes a batcher");
         self.tickets.append(&mut shared.open[place].1);
         if self.tickets.is_empty() {
@@ -224,7 +230,7 @@ impl WriteBatcher {
 
     /// Gives the tickets that `leaves` selects back to their connections, unexecuted. Returns whether there
     /// were any.
-    fn dismiss(&mut self, leaves: impl FnMut(&mut Ticket) -> bool) -> bool {
+    fn return_tickets(&mut self, leaves: impl FnMut(&mut Ticket) -> bool) -> bool {
         let before = self.tickets.len();
         self.tickets
             .extract_if(.., leaves)
@@ -234,7 +240,7 @@ impl WriteBatcher {
 
     /// Tries to execute the first jobs. Returns whether they are answered.
     async fn attempt(&mut self) -> bool {
-        self.dismiss(|ticket| ticket.is_over());
+        self.return_tickets(|ticket| ticket.is_over());
         let Some(first) = self.tickets.first() else {
             return false;
         };
@@ -254,12 +260,12 @@ impl WriteBatcher {
         let prepared = executor
             .prepare(&user, &jobs, mem::take(&mut self.must_read))
             .await;
-        let read_at = user.in_partition(self.partition).seen.newest;
+        let read_at = user.partition_state(self.partition).seen.newest;
         if let Ok(prepared) = &prepared {
-            self.adapt(jobs.len(), prepared);
+            self.adapt_batch_size(jobs.len(), prepared);
         }
         let outcome = match prepared {
-            Ok(prepared) if !self.admit(&prepared) => return false,
+            Ok(prepared) if !self.admit_plan(&prepared) => return false,
             Ok(prepared) => {
                 self.look_for_rivals(&jobs, &prepared);
                 executor.client = self.tickets[0].deadline.client(&self.tickets[0].fork);
@@ -280,7 +286,7 @@ impl WriteBatcher {
                 self.answer(answers, user.history(), read_at, written, began_ms);
                 return true;
             }
-            Outcome::Conflict(key) => self.lose(&key),
+            Outcome::Conflict(key) => self.note_conflict(&key),
             Outcome::MustRead => self.must_read = true,
             Outcome::Failed(failure) => {
                 self.tickets
@@ -313,9 +319,9 @@ impl WriteBatcher {
     /// Adapts how many jobs the next entry tries. The values of jobs that did not fit are read again for that
     /// entry. If they are large, it tries only as many jobs as did fit, and each later entry tries twice as
     /// many. So the bytes that are read stay proportional to those that are needed.
-    fn adapt(&mut self, tried: usize, prepared: &Prepared) {
+    fn adapt_batch_size(&mut self, tried: usize, prepared: &PreparedAttempt) {
         let fitted = prepared.plan.answers.len();
-        let outlines = prepared.known.values().filter_map(Known::outline);
+        let outlines = prepared.known.values().filter_map(KnownKey::outline);
         let bytes: usize = outlines.map(|outline| outline.length).sum();
         for ticket in &mut self.tickets {
             let together = &mut ticket.fork.writes_together;
@@ -330,38 +336,45 @@ impl WriteBatcher {
     /// Whether the plan may be committed. Each connection with a job in it must still be waiting, have seen
     /// nothing that the reads may lack, and have memory for its answers. The connections that fail this are
     /// dismissed.
-    fn admit(&mut self, prepared: &Prepared) -> bool {
-        let Prepared { plan, known, .. } = prepared;
+    fn admit_plan(&mut self, prepared: &PreparedAttempt) -> bool {
+        let PreparedAttempt { plan, known, .. } = prepared;
         let partition = self.partition;
         let oldest = known.values().map(|known| known.at).min();
         let mut answers = &plan.answers[..];
-        !self.dismiss(|ticket| {
+        !self.return_tickets(|ticket| {
             let own;
             (own, answers) = answers.split_at(ticket.jobs.len().min(answers.len()));
             ticket.fork.reply_memory.clear();
             let is_admitted = !ticket.is_over()
                 && oldest.is_none_or(|at| ticket.may_read(partition, at, own.len()))
-                && ticket.fork.take_reply_memory(prepared.memory_of(own)).is_ok();
+                && ticket
+                    .fork
+                    .take_reply_memory(prepared.answer_memory_bytes(own))
+                    .is_ok();
             !own.is_empty() && !is_admitted
         })
     }
 
-    fn look_for_rivals(&self, jobs: &[Arc<Job>], prepared: &Prepared) {
-        let conditional = jobs.iter().filter(|job| job.kind == Kind::Conditional);
+    fn look_for_rivals(&self, jobs: &[Arc<Job>], prepared: &PreparedAttempt) {
+        let conditional = jobs.iter().filter(|job| job.kind == JobKind::Conditional);
         let keys = conditional.flat_map(|job| job.keys());
         let own = keys.filter(|key| Some(slot_of_key(key)) == self.name.slot);
         let newest = own.filter_map(|key| prepared.known.get(key)?.version()).max();
         if let Some((slot, version)) = self.name.slot.zip(newest) {
-            self.shared().turn(slot).see(version, self.gateway.now_ms());
+            self.shared()
+                .turn(slot)
+                .note_version(version, self.gateway.now_ms());
         }
     }
 
-    fn lose(&mut self, key: &Bytes) {
+    fn note_conflict(&mut self, key: &Bytes) {
         let depends = |ticket: &Ticket| ticket.jobs.iter().any(|job| job.depends_on(key));
         if let Some(ticket) = self.tickets.iter().find(|ticket| depends(ticket)) {
-            self.shared().turn(ticket.slot).lose(self.gateway.now_ms());
+            self.shared()
+                .turn(ticket.slot)
+                .note_conflict(self.gateway.now_ms());
         }
-        self.dismiss(|ticket| {
+        self.return_tickets(|ticket| {
             ticket.conflicts += u32::from(!depends(ticket));
             ticket.conflicts >= CONFLICTS_MAX
         });
@@ -405,7 +418,9 @@ impl WriteBatcher {
                 }
             }
             if let Some(written) = &written {
-                self.shared().turn(ticket.slot).win(written.at, began_ms, now_ms);
+                self.shared()
+                    .turn(ticket.slot)
+                    .note_written(written.at, began_ms, now_ms);
             }
             ticket.end(Ok(own));
         }

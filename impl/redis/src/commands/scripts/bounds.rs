@@ -5,17 +5,18 @@ use std::time::Duration;
 
 /// Why a script was ended. It has changed nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Ended(pub(super) &'static str);
+pub(super) struct AbortReason(pub(super) &'static str);
 
-pub(super) const TOO_LONG: Ended = Ended("it has run for too long");
+pub(super) const TOO_LONG: AbortReason = AbortReason("it has run for too long");
 /// `main.c` enforces this limit.
-pub(super) const TOO_MUCH_MEMORY: Ended = Ended("it takes more than 32 MiB");
-pub(super) const TOO_LARGE_ANSWER: Ended = Ended("its answer has more than 4 MiB, or 32 levels");
-pub(super) const TOO_LARGE_COMMAND: Ended = Ended("a command is too large");
-pub(super) const TOO_LARGE_TRANSACTION: Ended = Ended("it changes or reads more than a transaction can");
-pub(super) const BROKEN: Ended = Ended("its interpreter has crashed");
-pub(super) const NO_INTERPRETER: Ended =
-    Ended("its interpreter cannot be started. The server's log says why");
+pub(super) const TOO_MUCH_MEMORY: AbortReason = AbortReason("it takes more than 32 MiB");
+pub(super) const TOO_LARGE_ANSWER: AbortReason = AbortReason("its answer has more than 4 MiB, or 32 levels");
+pub(super) const TOO_LARGE_COMMAND: AbortReason = AbortReason("a command is too large");
+pub(super) const TOO_LARGE_TRANSACTION: AbortReason =
+    AbortReason("it changes or reads more than a transaction can");
+pub(super) const INTERPRETER_CRASHED: AbortReason = AbortReason("its interpreter has crashed");
+pub(super) const NO_INTERPRETER: AbortReason =
+    AbortReason("its interpreter cannot be started. The server's log says why");
 
 /// The resources that the scripts of a request may use together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,7 +34,7 @@ impl Allowance {
     };
 
     /// The allowance for each of the `parts` of a request, which run concurrently.
-    pub(crate) fn one_of(parts: usize) -> Allowance {
+    pub(crate) fn per_part(parts: usize) -> Allowance {
         let full = Allowance::FULL;
         let parts = parts.max(1);
         Allowance {
@@ -44,8 +45,8 @@ impl Allowance {
     }
 }
 
-impl From<Ended> for Failure {
-    fn from(Ended(why): Ended) -> Failure {
+impl From<AbortReason> for Failure {
+    fn from(AbortReason(why): AbortReason) -> Failure {
         Failure::error(format_args!(
             "the script was ended, and has changed nothing: {why}"
         ))

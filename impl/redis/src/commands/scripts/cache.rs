@@ -7,17 +7,17 @@ use std::collections::{BTreeMap, VecDeque};
 
 /// The most memory that the cached scripts may take. Beyond that the oldest are evicted, and their clients
 /// load them again.
-const KNOWN_BYTES_MAX: usize = 16 << 20;
+const CACHE_BYTES_MAX: usize = 16 << 20;
 /// The memory that a cached script takes besides its text.
 const OVERHEAD_BYTES: usize = 200;
 
 #[derive(Default)]
 pub(crate) struct Scripts {
-    known: Mutex<Known>,
+    known: Mutex<CachedScripts>,
 }
 
 #[derive(Default)]
-struct Known {
+struct CachedScripts {
     sources: BTreeMap<String, Bytes>,
     oldest_first: VecDeque<String>,
     bytes: usize,
@@ -29,13 +29,13 @@ pub(super) fn sha1(bytes: &[u8]) -> String {
 
 impl Scripts {
     /// Adds a script to the cache, and returns its name, which is its SHA-1.
-    pub(super) fn keep(&self, source: &Bytes) -> String {
+    pub(super) fn insert(&self, source: &Bytes) -> String {
         let (name, mut known) = (sha1(source), self.known.lock());
         if known.sources.insert(name.clone(), source.clone()).is_none() {
             known.oldest_first.push_back(name.clone());
             known.bytes += source.len() + OVERHEAD_BYTES;
         }
-        while known.bytes > KNOWN_BYTES_MAX
+        while known.bytes > CACHE_BYTES_MAX
             && let Some(oldest) = known.oldest_first.pop_front()
             && let Some(source) = known.sources.remove(&oldest)
         {
@@ -50,7 +50,7 @@ impl Scripts {
     }
 
     pub(super) fn clear(&self) {
-        *self.known.lock() = Known::default();
+        *self.known.lock() = CachedScripts::default();
     }
 
     pub(super) fn has(&self, source: &[u8]) -> bool {

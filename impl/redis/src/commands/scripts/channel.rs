@@ -16,7 +16,7 @@
 //!
 //! `values.rs` has the tags of values.
 
-use super::bounds::{BROKEN, Ended, TOO_LONG};
+use super::bounds::{AbortReason, INTERPRETER_CRASHED, TOO_LONG};
 use super::timer::Timer;
 use katakv_core::Bytes;
 use std::io::{self, BufReader, ErrorKind, Read, Write};
@@ -25,7 +25,7 @@ use std::os::unix::net::UnixStream;
 use std::time::Duration;
 
 /// How often a blocked read or write checks the deadline.
-const WAIT: Duration = Duration::from_millis(10);
+const DEADLINE_CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
 pub(super) struct Channel {
     /// Each direction has its own socket. With only one, a reader would also wake up when the other end has
@@ -42,8 +42,8 @@ impl Channel {
     pub(super) fn open(time: Duration) -> io::Result<(Channel, [UnixStream; 2])> {
         let (to, input) = UnixStream::pair()?;
         let (from, output) = UnixStream::pair()?;
-        to.set_write_timeout(Some(WAIT))?;
-        from.set_read_timeout(Some(WAIT))?;
+        to.set_write_timeout(Some(DEADLINE_CHECK_INTERVAL))?;
+        from.set_read_timeout(Some(DEADLINE_CHECK_INTERVAL))?;
         let channel = Channel {
             from: BufReader::new(from),
             to,
@@ -64,13 +64,13 @@ impl Channel {
     }
 
     /// Sends the buffered items.
-    pub(super) fn flush(&mut self) -> Result<(), Ended> {
+    pub(super) fn flush(&mut self) -> Result<(), AbortReason> {
         let bytes = mem::take(&mut self.unsent);
         transfer(bytes.len(), &self.timer, |done| self.to.write(&bytes[done..]))
     }
 
     /// Reads the tag and the number of the next item, but not its text.
-    pub(super) fn take(&mut self) -> Result<(u8, f64), Ended> {
+    pub(super) fn take(&mut self) -> Result<(u8, f64), AbortReason> {
         let mut item = [0; 9];
         self.fill(&mut item)?;
         self.timer.note_progress();
@@ -79,13 +79,13 @@ impl Channel {
     }
 
     /// Reads the text of the last item. The caller has checked its length.
-    pub(super) fn take_text(&mut self, length: usize) -> Result<Bytes, Ended> {
+    pub(super) fn take_text(&mut self, length: usize) -> Result<Bytes, AbortReason> {
         let mut text = vec![0; length];
         self.fill(&mut text)?;
         Ok(text.into())
     }
 
-    fn fill(&mut self, bytes: &mut [u8]) -> Result<(), Ended> {
+    fn fill(&mut self, bytes: &mut [u8]) -> Result<(), AbortReason> {
         transfer(bytes.len(), &self.timer, |done| {
             self.from.read(&mut bytes[done..])
         })
@@ -98,7 +98,7 @@ fn transfer(
     bytes: usize,
     timer: &Timer,
     mut step: impl FnMut(usize) -> io::Result<usize>,
-) -> Result<(), Ended> {
+) -> Result<(), AbortReason> {
     let mut done = 0;
     while done < bytes {
         if timer.left().is_zero() {
@@ -107,7 +107,7 @@ fn transfer(
         match step(done) {
             Ok(more @ 1..) => done += more,
             Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => {}
-            _ => return Err(BROKEN),
+            _ => return Err(INTERPRETER_CRASHED),
         }
     }
     Ok(())

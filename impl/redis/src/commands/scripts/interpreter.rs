@@ -3,13 +3,14 @@
 //! anything for another.
 
 use super::bounds::{
-    Allowance, BROKEN, Ended, NO_INTERPRETER, TOO_LARGE_TRANSACTION, TOO_LONG, TOO_MUCH_MEMORY,
+    AbortReason, Allowance, INTERPRETER_CRASHED, NO_INTERPRETER, TOO_LARGE_TRANSACTION, TOO_LONG,
+    TOO_MUCH_MEMORY,
 };
 use super::cache::sha1;
 use super::channel::Channel;
 use super::process::{Process, StartFailure};
 use crate::answer::Answer;
-use crate::commands::keyspace::{Detail, Known, Stop, View};
+use crate::commands::keyspace::{Detail, KnownKey, Stop, View};
 use crate::commands::{self, Access, Run};
 use crate::failure::Failure;
 use katakv_core::limits::KEY_BYTES_MAX;
@@ -28,11 +29,11 @@ const LOOKS_AHEAD_AFTER: usize = 8;
 const LOOK_AHEAD_MAX: usize = 128;
 
 thread_local! {
-    pub(super) static KEPT: Cell<Option<Process>> = const { Cell::new(None) };
+    pub(super) static THREAD_INTERPRETER: Cell<Option<Process>> = const { Cell::new(None) };
 }
 
 /// A run of a script.
-struct Running<'a, 'b> {
+struct ScriptRun<'a, 'b> {
     view: &'a mut View<'b>,
     may_write: bool,
     /// The keys that have to be read before the script runs again.
@@ -44,15 +45,15 @@ struct Running<'a, 'b> {
 
 /// Starts the interpreter of this thread.
 pub(super) fn start() -> Result<(), StartFailure> {
-    KEPT.set(Some(Process::start()?));
+    THREAD_INTERPRETER.set(Some(Process::start()?));
     Ok(())
 }
 
 /// Whether this thread has an interpreter.
-pub(super) fn is_kept() -> bool {
-    let kept = KEPT.take();
+pub(super) fn is_started() -> bool {
+    let kept = THREAD_INTERPRETER.take();
     let is_kept = kept.is_some();
-    KEPT.set(kept);
+    THREAD_INTERPRETER.set(kept);
     is_kept
 }
 
@@ -60,10 +61,10 @@ pub(super) fn is_kept() -> bool {
 pub(super) fn check(source: &[u8]) -> Result<(), Failure> {
     let request = |channel: &mut Channel| channel.put_text(b'C', source);
     let mut time = Allowance::FULL.time;
-    converse(&mut time, request, |channel| match channel.take()? {
+    call_interpreter(&mut time, request, |channel| match channel.take()? {
         (b'r', _) => Ok(Ok(())),
         (b'X', length) => syntax_error(channel, length).map(Err),
-        _ => Err(BROKEN),
+        _ => Err(INTERPRETER_CRASHED),
     })?
 }
 
@@ -92,15 +93,15 @@ pub(super) fn run(
         channel.put_words(keys);
         channel.put_words(arguments);
     };
-    let unnamed = view.known_keys().saturating_sub(keys.len());
-    view.save();
-    let mut running = Running {
+    let unnamed = view.known_key_count().saturating_sub(keys.len());
+    view.set_savepoint();
+    let mut running = ScriptRun {
         view,
         may_write,
         missing: Vec::new(),
         look_ahead: unnamed.saturating_sub(LOOKS_AHEAD_AFTER).min(LOOK_AHEAD_MAX),
     };
-    let outcome = converse(&mut time, request, |channel| running.serve(channel));
+    let outcome = call_interpreter(&mut time, request, |channel| running.serve(channel));
     let missing = running.missing;
     view.allowance.time = time;
     if !missing.is_empty() {
@@ -115,11 +116,11 @@ pub(super) fn run(
 
 /// Sends a request to this thread's interpreter, and then calls `rest` for the remaining exchanges. Subtracts
 /// the time used from `time`. If an exchange fails, the interpreter's process is ended.
-fn converse<T>(
+fn call_interpreter<T>(
     time: &mut Duration,
     request: impl Fn(&mut Channel),
-    rest: impl FnOnce(&mut Channel) -> Result<T, Ended>,
-) -> Result<T, Ended> {
+    rest: impl FnOnce(&mut Channel) -> Result<T, AbortReason>,
+) -> Result<T, AbortReason> {
     let send = |mut process: Process| {
         process.channel.timer.set(*time);
         request(&mut process.channel);
@@ -128,9 +129,9 @@ fn converse<T>(
             Err(why) => Err(process.end(why)),
         }
     };
-    let sent = match KEPT.take().map(send) {
+    let sent = match THREAD_INTERPRETER.take().map(send) {
         // Start an interpreter if there is none, or if somebody has killed it while it was idle.
-        None | Some(Err(BROKEN)) => Process::start().or(Err(NO_INTERPRETER)).and_then(send),
+        None | Some(Err(INTERPRETER_CRASHED)) => Process::start().or(Err(NO_INTERPRETER)).and_then(send),
         Some(sent) => sent,
     };
     let mut process = sent.inspect_err(|_| *time = Duration::ZERO)?;
@@ -138,7 +139,7 @@ fn converse<T>(
     *time = process.channel.timer.left();
     match outcome {
         Ok(result) => {
-            KEPT.set(Some(process));
+            THREAD_INTERPRETER.set(Some(process));
             Ok(result)
         }
         Err(why) => {
@@ -148,13 +149,13 @@ fn converse<T>(
     }
 }
 
-impl Running<'_, '_> {
+impl ScriptRun<'_, '_> {
     /// Answers the script's requests until it has ended. The inner error is an error of the script itself.
-    fn serve(&mut self, channel: &mut Channel) -> Result<Result<Answer, Failure>, Ended> {
+    fn serve(&mut self, channel: &mut Channel) -> Result<Result<Answer, Failure>, AbortReason> {
         loop {
             let answer = match channel.take()? {
                 (b'c', count) => self.execute(&channel.take_words(count as usize)?)?,
-                (b'H', length) => Some(Answer::text(sha1(&text(channel, length)?))),
+                (b'H', length) => Some(Answer::text(sha1(&read_text(channel, length)?))),
                 (b'X', length) => return syntax_error(channel, length).map(Err),
                 (tag @ (b'r' | b'f'), instructions) => {
                     let left = &mut self.view.allowance;
@@ -163,14 +164,14 @@ impl Running<'_, '_> {
                     return Ok(if tag == b'r' {
                         Ok(value)
                     } else {
-                        Err(thrown(value))
+                        Err(failure_from_thrown(value))
                     });
                 }
-                _ => return Err(BROKEN),
+                _ => return Err(INTERPRETER_CRASHED),
             };
             match answer {
                 // One `MGET` can name a large value thousands of times.
-                Some(answer @ Answer::List(_)) if answer.bytes() > TEXT_BYTES_MAX => {
+                Some(answer @ Answer::List(_)) if answer.memory_bytes() > TEXT_BYTES_MAX => {
                     return Err(TOO_MUCH_MEMORY);
                 }
                 Some(answer) => channel.put_answer(&answer),
@@ -182,18 +183,18 @@ impl Running<'_, '_> {
 
     /// Executes a command of the script, and returns its answer. Returns `None` if the run has to be
     /// abandoned.
-    fn execute(&mut self, words: &[Bytes]) -> Result<Option<Answer>, Ended> {
+    fn execute(&mut self, words: &[Bytes]) -> Result<Option<Answer>, AbortReason> {
         match call(self.view, words, self.may_write) {
-            Ok(_) if !self.view.fits() => Err(TOO_LARGE_TRANSACTION),
+            Ok(_) if !self.view.fits_one_transaction() => Err(TOO_LARGE_TRANSACTION),
             Ok(answer) => Ok(Some(answer)),
             Err(Stop::Failed(failure)) => Ok(Some(Answer::Failed(failure))),
-            Err(Stop::Missing(keys)) => Ok(self.guess(words, keys)),
+            Err(Stop::Missing(keys)) => Ok(self.guess_answer(words, keys)),
         }
     }
 
     /// Records that a command needs these missing keys. While the run looks ahead, returns the answer that
     /// the command would have if the keys did not exist.
-    fn guess(&mut self, words: &[Bytes], keys: Vec<(Bytes, Detail)>) -> Option<Answer> {
+    fn guess_answer(&mut self, words: &[Bytes], keys: Vec<(Bytes, Detail)>) -> Option<Answer> {
         if let Some((first, _)) = self.missing.first() {
             // The key may come from a wrong guess, so an invalid one must not make the request fail.
             let is_valid = |key: &Bytes| {
@@ -204,7 +205,7 @@ impl Running<'_, '_> {
                 return None;
             }
         }
-        let absent = BTreeMap::from_iter(keys.iter().map(|(key, _)| (key.clone(), Known::default())));
+        let absent = BTreeMap::from_iter(keys.iter().map(|(key, _)| (key.clone(), KnownKey::default())));
         self.missing.extend(keys);
         if self.missing.len() >= self.look_ahead {
             return None;
@@ -235,15 +236,15 @@ fn call(view: &mut View<'_>, words: &[Bytes], may_write: bool) -> Result<Answer,
     }
 }
 
-fn text(channel: &mut Channel, length: f64) -> Result<Bytes, Ended> {
+fn read_text(channel: &mut Channel, length: f64) -> Result<Bytes, AbortReason> {
     match length as usize {
         length @ ..=TEXT_BYTES_MAX => channel.take_text(length),
-        _ => Err(BROKEN),
+        _ => Err(INTERPRETER_CRASHED),
     }
 }
 
-fn syntax_error(channel: &mut Channel, length: f64) -> Result<Failure, Ended> {
-    let why = text(channel, length)?;
+fn syntax_error(channel: &mut Channel, length: f64) -> Result<Failure, AbortReason> {
+    let why = read_text(channel, length)?;
     Ok(Failure::error(format_args!(
         "Error compiling script (new function): {:.1000}",
         String::from_utf8_lossy(&why)
@@ -251,7 +252,7 @@ fn syntax_error(channel: &mut Channel, length: f64) -> Result<Failure, Ended> {
 }
 
 /// Converts the value with which a script has failed into an error.
-fn thrown(value: Answer) -> Failure {
+fn failure_from_thrown(value: Answer) -> Failure {
     match value {
         Answer::Failed(failure) => failure,
         Answer::Bytes(why) => Failure::error(String::from_utf8_lossy(&why)),

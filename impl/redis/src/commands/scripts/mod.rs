@@ -31,7 +31,7 @@ pub(crate) use bounds::Allowance;
 pub(crate) use cache::Scripts;
 pub(crate) use threads::Threads;
 
-use super::{Access, AnswerFuture, Command, Keys, Run, capitals, unknown_subcommand};
+use super::{Access, AnswerFuture, Command, Keys, Run, unknown_subcommand, uppercase};
 use crate::answer::Answer;
 use crate::commands::keyspace::{Detail, Stop, View};
 use crate::commands::state::Connection;
@@ -77,12 +77,12 @@ pub(super) const COMMANDS: &[Command] = &[
         syntax: "LOAD script | EXISTS sha1 [sha1 ...] | FLUSH [ASYNC | SYNC]",
         summary: "makes a script known to this server, asks for scripts, or forgets them",
         arity: -2,
-        run: Run::Cluster(manage),
+        run: Run::Cluster(script_subcommand),
         ..Command::BASE
     },
 ];
 
-fn is(command: &Command, name: &[u8]) -> bool {
+fn has_name(command: &Command, name: &[u8]) -> bool {
     name.eq_ignore_ascii_case(command.name.as_bytes())
 }
 
@@ -100,7 +100,7 @@ impl Connection {
     /// Rewrites a call of a cached script into `EVAL` or `EVAL_RO` with the script's source. Adds a new
     /// script to the cache, if the client may write.
     pub(crate) async fn resolve_script(&mut self, words: &mut [Bytes]) -> Result<(), Failure> {
-        if is(&EVAL, &words[0]) || is(&EVAL_RO, &words[0]) {
+        if has_name(&EVAL, &words[0]) || has_name(&EVAL_RO, &words[0]) {
             let may_keep = match self.is_writer {
                 Some(is_writer) => is_writer,
                 None if self.gateway.scripts.has(&words[1]) => false,
@@ -110,10 +110,10 @@ impl Connection {
                 },
             };
             if may_keep {
-                self.gateway.scripts.keep(&words[1]);
+                self.gateway.scripts.insert(&words[1]);
             }
         } else if let Some(source) = self.gateway.scripts.get(&words[1]) {
-            let only_reads = capitals(&words[0]).ends_with("_RO");
+            let only_reads = uppercase(&words[0]).ends_with("_RO");
             (words[0], words[1]) = (if only_reads { EVAL_RO.name } else { EVAL.name }.into(), source);
         } else {
             return Ok(());
@@ -131,8 +131,8 @@ fn evaluate(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
     let count = usize::try_from(count).map_err(|_| Failure::error("Number of keys can't be negative"))?;
     let too_many = || Failure::error("Number of keys can't be greater than number of args");
     let (keys, arguments) = words[3..].split_at_checked(count).ok_or_else(too_many)?;
-    let may_write = is(&EVAL, &words[0]);
-    if !may_write && !is(&EVAL_RO, &words[0]) {
+    let may_write = has_name(&EVAL, &words[0]);
+    if !may_write && !has_name(&EVAL_RO, &words[0]) {
         return Err(Failure::new(Code::NoScript, "No matching script. Please use EVAL.").into());
     }
     let (writes, source) = shebang::read(&words[1])?;
@@ -140,15 +140,19 @@ fn evaluate(view: &mut View<'_>, words: &[Bytes]) -> Result<Answer, Stop> {
         return Err(Failure::error("Can not execute a script with write flag using *_ro command.").into());
     }
     // Read all declared keys first. Otherwise the script would start again for each of them.
-    view.need(keys, Detail::Value)?;
+    view.require_keys(keys, Detail::Value)?;
     interpreter::run(view, source, [keys, arguments], may_write)
 }
 
-fn manage<'a>(connection: &'a mut Connection, _: &'a User, words: &'a [Bytes]) -> AnswerFuture<'a> {
+fn script_subcommand<'a>(
+    connection: &'a mut Connection,
+    _: &'a User,
+    words: &'a [Bytes],
+) -> AnswerFuture<'a> {
     Box::pin(async move {
         let gateway = connection.gateway.clone();
         let scripts = &gateway.scripts;
-        match (capitals(&words[1]).as_str(), &words[2..]) {
+        match (uppercase(&words[1]).as_str(), &words[2..]) {
             ("LOAD", [source]) => {
                 let compiled = source.clone();
                 let check = move || interpreter::check(shebang::read(&compiled)?.1);
@@ -159,7 +163,7 @@ fn manage<'a>(connection: &'a mut Connection, _: &'a User, words: &'a [Bytes]) -
                 if !scripts.has(source) {
                     connection.check_writer().await?;
                 }
-                Ok(Answer::text(scripts.keep(source)))
+                Ok(Answer::text(scripts.insert(source)))
             }
             ("EXISTS", names @ [_, ..]) => Ok(Answer::List(
                 names
@@ -170,7 +174,7 @@ fn manage<'a>(connection: &'a mut Connection, _: &'a User, words: &'a [Bytes]) -
             ("FLUSH", options) if options.len() <= 1 => {
                 if options
                     .iter()
-                    .any(|option| !["ASYNC", "SYNC"].contains(&capitals(option).as_str()))
+                    .any(|option| !["ASYNC", "SYNC"].contains(&uppercase(option).as_str()))
                 {
                     return Err(Failure::syntax());
                 }

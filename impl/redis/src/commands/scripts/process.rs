@@ -2,7 +2,7 @@
 //! and does not depend on which executable the server is a part of. Each command of a script is one exchange,
 //! so the child sees only what its script asks for.
 
-use super::bounds::{BROKEN, Ended, TOO_LONG, TOO_MUCH_MEMORY};
+use super::bounds::{AbortReason, INTERPRETER_CRASHED, TOO_LONG, TOO_MUCH_MEMORY};
 use super::channel::Channel;
 use crate::commands::server::REDIS_VERSION;
 use rustix::io::Errno;
@@ -22,11 +22,11 @@ use std::time::Duration;
 const NAME: &str = "katakv-lua";
 const START_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often the start is retried while the program's file is busy.
-const BUSY_INTERVAL: Duration = Duration::from_millis(2);
+const BUSY_RETRY_INTERVAL: Duration = Duration::from_millis(2);
 /// The executable that `build.rs` has compiled from the C code in `lua/`.
 const PROGRAM: &[u8] = include_bytes!(env!("KATAKV_LUA"));
 /// The Lua parts of the program. A part may use those before it.
-const PARTS: [(&str, &str); 3] = [
+const LUA_SOURCES: [(&str, &str); 3] = [
     ("values", include_str!("../../../lua/values.lua")),
     ("sandbox", include_str!("../../../lua/sandbox.lua")),
     ("serve", include_str!("../../../lua/serve.lua")),
@@ -45,7 +45,7 @@ pub(super) enum StartFailure {
 }
 
 impl StartFailure {
-    pub(super) fn of(error: &io::Error) -> StartFailure {
+    pub(super) fn from_io_error(error: &io::Error) -> StartFailure {
         match Errno::from_io_error(error) {
             Some(Errno::AGAIN) => StartFailure::Tasks,
             Some(Errno::MFILE | Errno::NFILE) => StartFailure::Files,
@@ -55,7 +55,7 @@ impl StartFailure {
     }
 
     /// Logs this failure with the `error` that has shown it, and returns the failure.
-    pub(super) fn noted(self, error: impl Display) -> StartFailure {
+    pub(super) fn log_cause(self, error: impl Display) -> StartFailure {
         static COUNTS: [AtomicU64; 5] = [const { AtomicU64::new(0) }; 5];
         let advice = match self {
             StartFailure::Tasks => "raise the limit on tasks: `TasksMax`, `pids.max` or `ulimit -u`",
@@ -81,16 +81,17 @@ pub(super) struct Process {
 impl Process {
     /// Starts an interpreter, and returns when it is ready for a script. The cause of a failure is logged.
     pub(super) fn start() -> Result<Process, StartFailure> {
-        let spawned = Process::from_memory().or_else(|first| match StartFailure::of(&first) {
+        let spawned = Process::from_memory().or_else(|first| match StartFailure::from_io_error(&first) {
             StartFailure::Forbidden => Process::from_temporary_file().map_err(|second| {
-                StartFailure::of(&second).noted(format_args!("from memory: {first}; from a file: {second}"))
+                StartFailure::from_io_error(&second)
+                    .log_cause(format_args!("from memory: {first}; from a file: {second}"))
             }),
-            failure => Err(failure.noted(first)),
+            failure => Err(failure.log_cause(first)),
         });
         let mut process = spawned?;
-        let is_confined = process.load().map_err(|_| {
+        let is_confined = process.load_lua_sources().map_err(|_| {
             let status = process.kill().map(|status| status.to_string());
-            StartFailure::NotReady.noted(status.unwrap_or_default())
+            StartFailure::NotReady.log_cause(status.unwrap_or_default())
         })?;
         if !is_confined {
             static ONCE: Once = Once::new();
@@ -103,9 +104,9 @@ impl Process {
 
     /// Sends the Lua parts of the program to the process. Returns whether the process is confined to the
     /// system calls of `confine.c`.
-    pub(super) fn load(&mut self) -> Result<bool, Ended> {
+    pub(super) fn load_lua_sources(&mut self) -> Result<bool, AbortReason> {
         let version = format!("return '{REDIS_VERSION}'");
-        for (name, source) in [("version", version.as_str())].into_iter().chain(PARTS) {
+        for (name, source) in [("version", version.as_str())].into_iter().chain(LUA_SOURCES) {
             self.channel.put_text(b'S', name.as_bytes());
             self.channel.put_text(b'S', source.as_bytes());
         }
@@ -165,8 +166,8 @@ impl Process {
         let child = loop {
             match command.spawn() {
                 Err(error) if error.kind() == ErrorKind::ExecutableFileBusy && waited < START_TIMEOUT => {
-                    sleep(BUSY_INTERVAL);
-                    waited += BUSY_INTERVAL;
+                    sleep(BUSY_RETRY_INTERVAL);
+                    waited += BUSY_RETRY_INTERVAL;
                 }
                 spawned => break spawned?,
             }
@@ -182,13 +183,13 @@ impl Process {
 
     /// Kills the process, and returns why the script has ended. That is `why`, unless the process has already
     /// exited at one of its limits.
-    pub(super) fn end(mut self, why: Ended) -> Ended {
+    pub(super) fn end(mut self, why: AbortReason) -> AbortReason {
         let status = self.kill();
         match status.and_then(|status| status.code()) {
             Some(10) => TOO_LONG,
             Some(11) => TOO_MUCH_MEMORY,
             _ => {
-                if why == BROKEN {
+                if why == INTERPRETER_CRASHED {
                     note_crash(status);
                 }
                 why

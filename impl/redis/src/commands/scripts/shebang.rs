@@ -1,6 +1,6 @@
 //! The first line of a script, such as `#!lua flags=no-writes`.
 
-use crate::commands::shown;
+use crate::commands::printable_word;
 use crate::failure::Failure;
 
 /// Parses the shebang line. Returns whether it lets the script write, or `None` without such a line, and the
@@ -11,7 +11,7 @@ pub(super) fn read(source: &[u8]) -> Result<(Option<bool>, &[u8]), Failure> {
     }
     let end = source.iter().position(|byte| *byte == b'\n');
     let (line, code) = source.split_at(end.ok_or_else(|| Failure::error("Invalid script shebang"))?);
-    let wrong = |what, word| Failure::error(format_args!("{what}: {}", shown(word)));
+    let wrong = |what, word| Failure::error(format_args!("{what}: {}", printable_word(word)));
     let mut words = line
         .split(u8::is_ascii_whitespace)
         .filter(|word| !word.is_empty());

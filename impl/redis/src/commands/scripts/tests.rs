@@ -3,7 +3,7 @@ mod libraries;
 mod process;
 
 use super::*;
-use crate::commands::keyspace::Known;
+use crate::commands::keyspace::KnownKey;
 use katakv_core::Transaction;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use std::time::Duration;
 fn run(source: &str) -> (String, Transaction) {
     let words = ["EVAL", source, "1", "k", "7"].map(Bytes::from);
     let run = move || {
-        let known = BTreeMap::from([("k".into(), Known::default())]);
+        let known = BTreeMap::from([("k".into(), KnownKey::default())]);
         let mut view = View::new(&known, false, 1_500);
         let answer = evaluate(&mut view, &words).unwrap_or_else(|stop| match stop {
             Stop::Failed(failure) => Answer::Failed(failure),
@@ -162,7 +162,7 @@ async fn a_request_gets_twenty_million_instructions() {
     for (parts, most) in [(0, 20_000_000), (4, 5_000_000)] {
         let fits = |instructions: u64| {
             let mut view = View::new(&known, false, 0);
-            view.allowance = Allowance::one_of(parts);
+            view.allowance = Allowance::per_part(parts);
             let source = format!("for _ = 1, {instructions} do end");
             interpreter::run(&mut view, source.as_bytes(), [&[], &[]], true).is_ok()
         };
@@ -182,7 +182,7 @@ async fn a_script_that_keeps_needing_keys_looks_ahead_but_only_in_its_partition(
             true,
         ) {
             assert!(keys.len() == 1 || keys.iter().all(|(key, _)| key.starts_with(b"{a}")));
-            known.extend(keys.into_iter().map(|(key, _)| (key, Known::default())));
+            known.extend(keys.into_iter().map(|(key, _)| (key, KnownKey::default())));
             runs += 1;
         }
         assert!(runs < 30, "{runs}");
@@ -210,7 +210,7 @@ fn what_a_script_has_read_is_a_condition_of_its_changes() {
 fn the_oldest_scripts_make_room() {
     let scripts = Scripts::default();
     let names: Vec<String> = (0..20)
-        .map(|byte| scripts.keep(&vec![byte; 1 << 20].into()))
+        .map(|byte| scripts.insert(&vec![byte; 1 << 20].into()))
         .collect();
     assert!(scripts.get(names[0].as_bytes()).is_none());
     assert!(scripts.get(names[19].to_uppercase().as_bytes()).is_some());
@@ -220,7 +220,7 @@ fn the_oldest_scripts_make_room() {
 fn a_known_script_takes_its_room_once_and_only_as_many_leave_as_have_to() {
     let scripts = Scripts::default();
     // Four of them fill the room exactly.
-    let keep = |byte| scripts.keep(&vec![byte; (4 << 20) - 200].into());
+    let keep = |byte| scripts.insert(&vec![byte; (4 << 20) - 200].into());
     let names = [0, 1, 2, 3, 3, 4].map(keep);
     let known = || {
         names
@@ -229,7 +229,7 @@ fn a_known_script_takes_its_room_once_and_only_as_many_leave_as_have_to() {
             .count()
     };
     assert_eq!(known(), 5);
-    scripts.keep(&"".into());
+    scripts.insert(&"".into());
     assert_eq!(known(), 4);
 }
 
@@ -276,7 +276,7 @@ fn a_key_is_set_or_removed_only_if_its_value_compares_as_wanted() {
 /// The clock stands still, so time ends none of them.
 #[tokio::test(start_paused = true)]
 async fn each_bound_of_a_size_is_where_it_is_said_to_be() {
-    let known = BTreeMap::from([("k".into(), Known::default())]);
+    let known = BTreeMap::from([("k".into(), KnownKey::default())]);
     let command = katakv_listener::bounds::CLIENT_FRAME_BYTES_MAX - "time".len();
     for (source, most) in [
         ("redis.pcall('time', ('x'):rep(N))", command),

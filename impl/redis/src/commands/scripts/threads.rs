@@ -90,7 +90,7 @@ impl Threads {
         let again = thread.clone();
         let _ = thread.work.send(Box::new(move || {
             let result = work();
-            if interpreter::is_kept() {
+            if interpreter::is_started() {
                 let mut idle = idle.lock();
                 if idle.len() == IDLE_MAX {
                     idle.remove(0);
@@ -138,7 +138,9 @@ impl Thread {
                 arrivals.into_iter().for_each(|work| work());
             }
         });
-        spawned.map_err(|error| StartFailure::Tasks.noted(error)).ok()?;
+        spawned
+            .map_err(|error| StartFailure::Tasks.log_cause(error))
+            .ok()?;
         started.await.ok()?;
         Some(Thread { token, work })
     }
@@ -172,7 +174,7 @@ mod tests {
         };
         let run = |number: usize, within| {
             let token = format!("{:064}", number % 3).parse().ok();
-            threads.run(token, within, interpreter::is_kept)
+            threads.run(token, within, interpreter::is_started)
         };
         let all = join_all((0..9).map(|number| run(number, Duration::from_secs(60)))).await;
         assert_eq!(all, vec![Ok(true); 9]);
@@ -186,7 +188,7 @@ mod tests {
     #[tokio::test]
     async fn a_thread_ends_with_its_interpreter() {
         let threads = Threads::default();
-        let end = || drop(interpreter::KEPT.take());
+        let end = || drop(interpreter::THREAD_INTERPRETER.take());
         threads.run(None, Duration::MAX, end).await.unwrap();
         assert!(threads.idle.lock().is_empty());
     }

@@ -7,7 +7,7 @@
 //! | `d`, `B`, `V` | a double, a big number, a verbatim string after the three letters of its format |
 //! | `l`, `s`, `m` | a list, a set or a map, with the number of items or pairs that follow |
 
-use super::bounds::{BROKEN, Ended, TOO_LARGE_ANSWER, TOO_LARGE_COMMAND};
+use super::bounds::{AbortReason, INTERPRETER_CRASHED, TOO_LARGE_ANSWER, TOO_LARGE_COMMAND};
 use super::channel::Channel;
 use super::numbers;
 use crate::answer::Answer;
@@ -43,7 +43,7 @@ impl Channel {
     }
 
     /// Reads the `count` words of a script's command, which may be no larger than a client's command.
-    pub(super) fn take_words(&mut self, count: usize) -> Result<Vec<Bytes>, Ended> {
+    pub(super) fn take_words(&mut self, count: usize) -> Result<Vec<Bytes>, AbortReason> {
         if count > WORDS_MAX {
             return Err(TOO_LARGE_COMMAND);
         }
@@ -54,13 +54,13 @@ impl Channel {
                 room = room.checked_sub(length as usize).ok_or(TOO_LARGE_COMMAND)?;
                 self.take_text(length as usize)
             }
-            _ => Err(BROKEN),
+            _ => Err(INTERPRETER_CRASHED),
         };
         (0..count).map(word).collect()
     }
 
     /// Reads the value that a script has returned. Its memory is subtracted from `room`.
-    pub(super) fn take_answer(&mut self, depth: usize, room: &mut usize) -> Result<Answer, Ended> {
+    pub(super) fn take_answer(&mut self, depth: usize, room: &mut usize) -> Result<Answer, AbortReason> {
         let (tag, number) = self.take()?;
         let size = number as usize;
         let length = if tag.is_ascii_uppercase() { size } else { 0 };
@@ -75,20 +75,20 @@ impl Channel {
             b'b' => Answer::Boolean(number != 0.0),
             b'z' => Answer::Null,
             b'O' => Answer::Line(text()),
-            b'E' => Answer::Failed(Failure::of_script(text())),
+            b'E' => Answer::Failed(Failure::from_script_error(text())),
             b'd' => Answer::Double(numbers::as_double(number)),
             b'B' => Answer::BigNumber(text().replace(['\r', '\n'], " ")),
             b'V' => {
-                let (format, content) = bytes.split_first_chunk().ok_or(BROKEN)?;
+                let (format, content) = bytes.split_first_chunk().ok_or(INTERPRETER_CRASHED)?;
                 Answer::Verbatim(*format, content.into())
             }
             b'l' => Answer::List((0..size).map(|_| inner()).collect::<Result<_, _>>()?),
             b's' => Answer::Set((0..size).map(|_| inner()).collect::<Result<_, _>>()?),
             b'm' => {
                 let pairs = (0..size).map(|_| Ok((inner()?, inner()?)));
-                Answer::Map(pairs.collect::<Result<_, Ended>>()?)
+                Answer::Map(pairs.collect::<Result<_, AbortReason>>()?)
             }
-            _ => return Err(BROKEN),
+            _ => return Err(INTERPRETER_CRASHED),
         })
     }
 }

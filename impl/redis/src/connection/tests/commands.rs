@@ -81,12 +81,12 @@ async fn watched_keys_are_something_to_lose_and_so_is_a_session_that_the_setting
         let settings = &mut Arc::get_mut(&mut connection.gateway).unwrap().settings;
         (settings.level, settings.reads) = (level, reads);
         connection.reset();
-        assert!(!connection.has_something_to_lose());
-        connection.user.take_over(Partition(0), &seen());
-        assert_eq!(connection.has_something_to_lose(), relies, "{level} {reads:?}");
+        assert!(!connection.has_client_state());
+        connection.user.adopt_session(Partition(0), &seen());
+        assert_eq!(connection.has_client_state(), relies, "{level} {reads:?}");
         let (key, version) = ("k".into(), None);
         connection.watched.push(Condition { key, version });
-        assert!(connection.has_something_to_lose());
+        assert!(connection.has_client_state());
     }
 }
 
@@ -108,7 +108,7 @@ async fn a_reset_forgets_the_minimum_read_position_and_the_write_of_each_partiti
 async fn a_fork_has_the_choices_of_its_connection_and_a_reset_keeps_the_name_of_the_host() {
     let (mut connection, _) = connect(None);
     (connection.level, connection.reads) = (AckLevel::All, Reads::Session);
-    connection.user.take_over(Partition(0), &seen());
+    connection.user.adopt_session(Partition(0), &seen());
     connection.own_name = Some("db.example.com".into());
     let chosen = |of: &Connection| (of.level, of.reads, of.user.session());
     assert_eq!(chosen(&connection.fork()), chosen(&connection));

@@ -195,7 +195,11 @@ async fn only_one_small_part_of_the_output_needs_no_memory() {
             }
         };
         drop(timeout(Duration::from_secs(1), sending).await);
-        assert_eq!(outbox.unread() >= sizes.iter().sum(), is_sent, "{sizes:?}");
+        assert_eq!(
+            outbox.unwritten_bytes() >= sizes.iter().sum(),
+            is_sent,
+            "{sizes:?}"
+        );
     }
 }
 

@@ -4,7 +4,7 @@ use crate::commands::keyspace::tests::{id, jobs, known, read};
 use crate::connection::tests::connect;
 use katakv_core::session::Token;
 
-type Waiting = oneshot::Receiver<(Served, Box<Connection>, Deadline)>;
+type Waiting = oneshot::Receiver<(TicketResult, Box<Connection>, Deadline)>;
 
 fn ticket(connection: &Connection, text: &str) -> (Ticket, Waiting) {
     let (jobs, (done, waiting)) = (jobs(text), oneshot::channel());
@@ -27,7 +27,7 @@ fn ticket(connection: &Connection, text: &str) -> (Ticket, Waiting) {
 fn batcher(texts: &[&str]) -> (WriteBatcher, Vec<Waiting>) {
     let (connection, _) = connect(None);
     let (tickets, waiting) = texts.iter().map(|text| ticket(&connection, text)).unzip();
-    let name = Name {
+    let name = BatcherId {
         slot: Some(slot_of_key(b"a")),
         level: connection.level,
         token: None,
@@ -48,7 +48,7 @@ fn batcher(texts: &[&str]) -> (WriteBatcher, Vec<Waiting>) {
 fn record_write(user: &User, partition: Partition, at: EntryId) {
     let mut session = user.session();
     session.record_write(partition, at);
-    user.take_over(partition, &session);
+    user.adopt_session(partition, &session);
 }
 
 fn committed(partition: Partition, at: EntryId) -> Option<Written> {
@@ -59,17 +59,17 @@ fn committed(partition: Partition, at: EntryId) -> Option<Written> {
     })
 }
 
-fn prepare(jobs: &[Arc<Job>]) -> Prepared {
+fn prepare(jobs: &[Arc<Job>]) -> PreparedAttempt {
     let known = known(id(2, 5));
     let plan = run(jobs, &known, false, 0).unwrap();
-    Prepared::new(plan, known)
+    PreparedAttempt::new(plan, known)
 }
 
 #[tokio::test]
 async fn jobs_share_a_batcher_only_with_the_same_level_and_access_token() {
-    let ((mut connection, _), mut shared) = (connect(None), OfPartition::default());
+    let ((mut connection, _), mut shared) = (connect(None), PartitionBatchers::default());
     let token = Some("07".repeat(32).parse().unwrap());
-    shared.turn(slot_of_key(b"paused")).win(id(1, 1), 0, 30);
+    shared.turn(slot_of_key(b"paused")).note_written(id(1, 1), 0, 30);
     for (text, level, token, lengths) in [
         ("SET a 1", AckLevel::Quorum, None, &[1][..]),
         ("SET b 1", AckLevel::Quorum, None, &[2]),
@@ -82,7 +82,7 @@ async fn jobs_share_a_batcher_only_with_the_same_level_and_access_token() {
     ] {
         (connection.level, connection.access_token) = (level, token);
         let before = shared.open.len();
-        let is_new = shared.enter(ticket(&connection, text).0, 30).is_some();
+        let is_new = shared.add_ticket(ticket(&connection, text).0, 30).is_some();
         assert_eq!(
             Vec::from_iter(shared.open.iter().map(|(_, tickets)| tickets.len())),
             lengths,
@@ -109,7 +109,7 @@ async fn no_job_is_written_for_a_client_that_has_left_is_late_or_has_seen_more()
         waiting.retain(|_| !has_left);
         sleep(Duration::from_secs(seconds)).await;
         assert_eq!(
-            batcher.admit(&prepare(&batcher.first_jobs()[..1])),
+            batcher.admit_plan(&prepare(&batcher.first_jobs()[..1])),
             is_admitted,
             "{seen} {has_left} {seconds}"
         );
@@ -141,7 +141,7 @@ async fn each_connection_gets_its_own_answers_and_remembers_the_entry() {
         assert_eq!(served, Ok(numbers.iter().copied().map(Answer::Integer).collect()));
         assert_eq!(fork.positions(partition).written, [id(2, 7)]);
     }
-    let tokens = Vec::from_iter(users.iter().map(|user| user.in_partition(partition).seen));
+    let tokens = Vec::from_iter(users.iter().map(|user| user.partition_state(partition).seen));
     assert_eq!(tokens[..3], [Token::new(id(2, 7), Some(id(1, 5))); 3]);
     assert_eq!(tokens[3..], [Token::default(); 2]);
     assert_eq!(batcher.tickets.len(), 1);
@@ -153,7 +153,7 @@ async fn the_scripts_that_wait_in_a_batcher_share_one_entry() {
     let (mut batcher, _waiting) = batcher(&[script; 50]);
     let prepared = prepare(&batcher.first_jobs());
     assert_eq!(prepared.plan.answers.len(), 50);
-    assert!(batcher.admit(&prepared));
+    assert!(batcher.admit_plan(&prepared));
     let counts = prepared.plan.answers.iter().map(|(answer, _)| match answer {
         Answer::Integer(count) => *count,
         other => panic!("{other:?}"),
@@ -165,7 +165,7 @@ async fn the_scripts_that_wait_in_a_batcher_share_one_entry() {
 async fn a_contended_key_holds_up_only_the_jobs_that_depend_on_it() {
     let (mut batcher, _waiting) = batcher(&["INCR a", "SET a 1", "DEL {a}b", "SET {a}b 1;DEL a"]);
     for left in [4, 1, 1] {
-        batcher.lose(&"a".into());
+        batcher.note_conflict(&"a".into());
         assert_eq!(batcher.tickets.len(), left);
     }
     assert_eq!(batcher.tickets[0].jobs.len(), 2);
@@ -181,13 +181,13 @@ async fn only_a_job_that_has_to_read_has_rivals() {
     ] {
         let ((mut batcher, _waiting), slot) = (batcher(&[text]), slot_of_key(b"a"));
         let before_ms = batcher.gateway.now_ms();
-        batcher.shared().turn(slot).win(id(1, 2), 0, 0);
+        batcher.shared().turn(slot).note_written(id(1, 2), 0, 0);
         match has_lost {
-            true => batcher.lose(&"a".into()),
+            true => batcher.note_conflict(&"a".into()),
             false => batcher.look_for_rivals(&jobs(text), &prepare(&jobs(text))),
         }
         let pauses = |now_ms| {
-            batcher.shared().turn(slot).win(id(1, now_ms), 0, now_ms);
+            batcher.shared().turn(slot).note_written(id(1, now_ms), 0, now_ms);
             batcher.shared().pause_ms(slot, now_ms) > 0
         };
         assert_eq!(
@@ -211,7 +211,7 @@ async fn after_a_conflict_the_others_go_on_without_a_slow_script() {
     let (mut batcher, _waiting) = batcher(&["EVAL return(7) 1 a", "DEL a"]);
     let slow = Arc::clone(&batcher.tickets[0].jobs[0]);
     slow.is_slow.store(true, Ordering::Relaxed);
-    batcher.lose(&"a".into());
+    batcher.note_conflict(&"a".into());
     assert_eq!(
         prepare(&batcher.first_jobs()).plan.answers,
         [(Answer::Integer(1), 0)]
@@ -228,10 +228,10 @@ async fn a_slot_pauses_for_the_entries_of_others_unless_it_has_had_a_gap() {
     for index in [5, 7] {
         batchers.note_entry(partition, id(1, index), now_ms);
     }
-    let mut shared = batchers.of(partition);
-    shared.turn(slot).arrive(0);
+    let mut shared = batchers.lock_partition(partition);
+    shared.turn(slot).note_arrival(0);
     assert_eq!(shared.pause_ms(slot, now_ms), 32);
-    shared.enter(ticket(&connection, "INCR a").0, now_ms);
+    shared.add_ticket(ticket(&connection, "INCR a").0, now_ms);
     assert_eq!(shared.pause_ms(slot, now_ms), 0);
 }
 
@@ -251,7 +251,7 @@ async fn only_an_attempt_that_is_answered_in_time_makes_a_client_more_patient() 
 #[tokio::test]
 async fn an_answer_without_a_value_takes_no_memory() {
     let (mut batcher, _waiting) = batcher(&["INCR a"]);
-    assert!(batcher.admit(&prepare(&batcher.first_jobs())));
+    assert!(batcher.admit_plan(&prepare(&batcher.first_jobs())));
     assert!(batcher.tickets[0].fork.reply_memory.is_empty());
 }
 
@@ -270,7 +270,7 @@ async fn after_large_values_were_read_in_vain_an_attempt_tries_as_many_jobs_as_d
             let keys = jobs.iter().flat_map(|job| job.keys());
             let known = BTreeMap::from_iter(keys.map(|key| (key.clone(), value.clone())));
             let plan = run(&jobs, &known, false, 0).unwrap();
-            batcher.adapt(jobs.len(), &Prepared::new(plan, known));
+            batcher.adapt_batch_size(jobs.len(), &PreparedAttempt::new(plan, known));
             jobs.len()
         };
         assert_eq!(tried.map(attempt), tried, "{bytes}");

@@ -5,7 +5,7 @@ use crate::answer::Protocol;
 
 /// On this thread, so that all runs of a test have the same interpreter.
 pub(super) fn answer(source: &str) -> Answer {
-    let known = BTreeMap::from([("k".into(), Known::default())]);
+    let known = BTreeMap::from([("k".into(), KnownKey::default())]);
     match interpreter::run(
         &mut View::new(&known, false, 0),
         source.as_bytes(),
@@ -45,7 +45,7 @@ async fn tables_stand_for_the_types_of_both_protocols() {
         assert_eq!([answer.as_sent(), answer.as_sent_in(Protocol::Resp3)], [old, new]);
     }
     assert_eq!(
-        answer("return {map = {a = 'bc'}}").bytes(),
+        answer("return {map = {a = 'bc'}}").memory_bytes(),
         3 * size_of::<Answer>() + 3
     );
 }

@@ -1,8 +1,8 @@
 //! The child process: what it can reach, and what happens if it crashes, hangs or lies.
 
-use super::super::bounds::{BROKEN, TOO_LARGE_ANSWER, TOO_LARGE_COMMAND, TOO_LONG};
+use super::super::bounds::{INTERPRETER_CRASHED, TOO_LARGE_ANSWER, TOO_LARGE_COMMAND, TOO_LONG};
 use super::super::channel::Channel;
-use super::super::interpreter::KEPT;
+use super::super::interpreter::THREAD_INTERPRETER;
 use super::super::process::{Process, StartFailure};
 use super::libraries::answer;
 use super::*;
@@ -12,9 +12,9 @@ use std::io::Write;
 /// The process id of this thread's interpreter.
 fn pid() -> Pid {
     assert_eq!(answer("return 1"), Answer::Integer(1));
-    let process = KEPT.take().unwrap();
+    let process = THREAD_INTERPRETER.take().unwrap();
     let pid = Pid::from_child(&process.child);
-    KEPT.set(Some(process));
+    THREAD_INTERPRETER.set(Some(process));
     pid
 }
 
@@ -23,7 +23,7 @@ fn pid() -> Pid {
 fn the_interpreter_has_no_environment_no_files_and_a_filter_of_system_calls() {
     for start in [Process::from_memory, Process::from_temporary_file] {
         let mut process = start().unwrap();
-        assert_eq!(process.load(), Ok(true));
+        assert_eq!(process.load_lua_sources(), Ok(true));
         let file = |name| format!("/proc/{}/{name}", process.child.id());
         assert_eq!(std::fs::read(file("environ")).unwrap(), b"");
         assert_eq!(std::fs::read_dir(file("fd")).unwrap().count(), 3);
@@ -57,7 +57,7 @@ fn a_lack_of_resources_is_not_taken_for_a_ban() {
         (Errno::NOMEM, StartFailure::Memory),
         (Errno::ACCESS, StartFailure::Forbidden),
     ] {
-        assert_eq!(StartFailure::of(&error.into()), failure);
+        assert_eq!(StartFailure::from_io_error(&error.into()), failure);
     }
 }
 
@@ -82,10 +82,10 @@ fn an_interpreter_that_hangs_is_ended_and_replaced() {
 #[tokio::test(start_paused = true)]
 async fn an_interpreter_that_has_died_while_it_was_idle_fails_no_script() {
     let killed = pid();
-    let mut process = KEPT.take().unwrap();
+    let mut process = THREAD_INTERPRETER.take().unwrap();
     process.child.kill().unwrap();
     process.child.wait().unwrap();
-    KEPT.set(Some(process));
+    THREAD_INTERPRETER.set(Some(process));
     assert_ne!(pid(), killed);
 }
 
@@ -148,10 +148,10 @@ fn the_server_believes_no_length_and_no_tag() {
     for (items, why) in [
         (&[(b'S', f64::INFINITY)][..], TOO_LARGE_ANSWER),
         (&[(b'l', 1.0); 40], TOO_LARGE_ANSWER),
-        (&[(b'm', 1e18), (b'z', f64::NAN)], BROKEN),
-        (&[(b'S', 9.0)], BROKEN),
-        (&[(b'V', -1.0)], BROKEN),
-        (&[(b'?', 0.0)], BROKEN),
+        (&[(b'm', 1e18), (b'z', f64::NAN)], INTERPRETER_CRASHED),
+        (&[(b'S', 9.0)], INTERPRETER_CRASHED),
+        (&[(b'V', -1.0)], INTERPRETER_CRASHED),
+        (&[(b'?', 0.0)], INTERPRETER_CRASHED),
     ] {
         assert_eq!(
             hearing(items).take_answer(0, &mut (4 << 20)),
@@ -161,7 +161,7 @@ fn the_server_believes_no_length_and_no_tag() {
     }
     assert_eq!(hearing(&[]).take_words(usize::MAX), Err(TOO_LARGE_COMMAND));
     assert_eq!(hearing(&[(b'S', 1e30)]).take_words(1), Err(TOO_LARGE_COMMAND));
-    assert_eq!(hearing(&[(b'l', 0.0)]).take_words(1), Err(BROKEN));
+    assert_eq!(hearing(&[(b'l', 0.0)]).take_words(1), Err(INTERPRETER_CRASHED));
 }
 
 #[test]
