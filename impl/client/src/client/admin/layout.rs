@@ -29,7 +29,7 @@ impl Cluster {
             let request = UpgradeRequest::Change(change.clone());
             let attempt = backoff.attempt(node);
             let answer = self.ask_once(node, request, attempt).await;
-            let error = match answer.and_then(|answer| self.take_layout(answer)) {
+            let error = match answer.and_then(|answer| self.merge_layout_reply(answer)) {
                 Ok(()) => {
                     self.leaders.set(partition, Some(node));
                     return Ok(self.layout());
@@ -38,9 +38,9 @@ impl Cluster {
                 Err(error) => error,
             };
             backoff.note_failure(node, attempt);
-            self.follow_refusal(node, partition, &error).await;
+            self.refresh_after_refusal(node, partition, &error).await;
             if let AttemptError::Refused(refusal) = &error {
-                search.follow(node, refusal);
+                search.note_refusal(node, refusal);
             }
             attempts.record(node, error);
         }

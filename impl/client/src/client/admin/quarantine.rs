@@ -130,7 +130,7 @@ impl Reapply {
             if version.is_none() && !self.recreates {
                 let since = match self.last_own.get(key) {
                     Some(own) => *own,
-                    None => last_before_failover(client, key, lost.id, got.at).await?,
+                    None => last_entry_before_failover(client, key, lost.id, got.at).await?,
                 };
                 absences.push((key.clone(), Some(Absence { since }.id())));
             }
@@ -176,7 +176,7 @@ impl Reapply {
 
 /// Returns the last committed entry before `lost` in the partition of `key`. That partition has committed up
 /// to `committed`.
-async fn last_before_failover(
+async fn last_entry_before_failover(
     client: &Client,
     key: &Bytes,
     lost: EntryId,

@@ -21,14 +21,19 @@ impl Client {
 }
 
 impl Cluster {
-    async fn answer_of(&self, node: NodeId, question: UpgradeRequest) -> Result<UpgradeReply, AttemptError> {
+    async fn ask_admin_question(
+        &self,
+        node: NodeId,
+        question: UpgradeRequest,
+    ) -> Result<UpgradeReply, AttemptError> {
         self.ask_once(node, question, self.short_timeout().with_wait(SILENCE))
             .await
     }
 
     pub(super) async fn hindrances(&self) -> Vec<Hindrances> {
-        let ask =
-            |cluster: Cluster, node| async move { cluster.answer_of(node, UpgradeRequest::Hindrances).await };
+        let ask = |cluster: Cluster, node| async move {
+            cluster.ask_admin_question(node, UpgradeRequest::Hindrances).await
+        };
         let own = |(_, answer)| match answer {
             Some(Ok(UpgradeReply::Hindrances(own))) => own,
             _ => Vec::new(),
@@ -44,7 +49,10 @@ impl Cluster {
 
     /// Whether `node` refuses to serve, because it has damage that no read notices. `None` if it does not answer.
     pub async fn suspects_old_values(&self, node: NodeId) -> Option<bool> {
-        match self.answer_of(node, UpgradeRequest::SuspectsOldValues).await {
+        match self
+            .ask_admin_question(node, UpgradeRequest::SuspectsOldValues)
+            .await
+        {
             Ok(UpgradeReply::SuspectsOldValues(suspects)) => Some(suspects),
             _ => None,
         }
@@ -52,7 +60,10 @@ impl Cluster {
 
     /// Whether `node` has damage that no read notices, even if it still serves. `None` if it does not answer.
     pub async fn may_hold_old_values(&self, node: NodeId) -> Option<bool> {
-        match self.answer_of(node, UpgradeRequest::MayHoldOldValues).await {
+        match self
+            .ask_admin_question(node, UpgradeRequest::MayHoldOldValues)
+            .await
+        {
             Ok(UpgradeReply::SuspectsOldValues(may_hold)) => Some(may_hold),
             // A node of 0.9.0 knows only `SuspectsOldValues`, and answers yes to it even while it serves.
             _ => self.suspects_old_values(node).await,
@@ -61,7 +72,7 @@ impl Cluster {
 
     async fn health_report_of(self, node: NodeId) -> Vec<HealthReport> {
         let answer = self
-            .answer_of(node, UpgradeRequest::HealthReportsWithScrubs)
+            .ask_admin_question(node, UpgradeRequest::HealthReportsWithScrubs)
             .await;
         let own = answer.ok().and_then(UpgradeReply::into_health_reports);
         own.unwrap_or_else(|| vec![HealthReport::of_silent(node)])

@@ -48,7 +48,7 @@ impl Cluster {
             let attempt = backoff.attempt(node);
             let error = match self.call_within(node, request, attempt).await {
                 Ok(ClientReply::Failed(error)) => return Err(error),
-                Ok(ClientReply::Elected(elections)) if leads(&elections, partition, to).is_some() => {
+                Ok(ClientReply::Elected(elections)) if leader_epoch(&elections, partition, to).is_some() => {
                     match self.check_cluster(elections.cluster) {
                         Ok(()) => return Ok(elections),
                         Err(error) => error,
@@ -57,16 +57,16 @@ impl Cluster {
                 Ok(ClientReply::Partition(response)) => match response.refused() {
                     // This refusal comes from the leader, but it is the target that has not caught up.
                     Some(refusal @ Refusal::NotCaughtUp { .. }) if node != to && replicas.contains(&node) => {
-                        search.wait_for(node);
+                        search.restart_round_at(node);
                         attempts.record(to, AttemptError::Refused(refusal));
                         continue;
                     }
                     Some(refusal) => {
-                        search.follow(node, &refusal);
+                        search.note_refusal(node, &refusal);
                         // Return to the transferring leader next. It gives up unless it is asked again soon,
                         // and the third replica may be silent.
                         if let Some(leader) = transferring.take() {
-                            search.wait_for(leader);
+                            search.restart_round_at(leader);
                         } else if refusal == (Refusal::TransferringLeadership { to }) {
                             transferring = Some(node);
                         }
@@ -78,7 +78,7 @@ impl Cluster {
                 Err(error) => error,
             };
             backoff.note_failure(node, attempt);
-            self.follow_refusal(node, partition, &error).await;
+            self.refresh_after_refusal(node, partition, &error).await;
             search.update_replicas(self.known.now().holders(partition));
             attempts.record(node, error);
         }
@@ -87,7 +87,7 @@ impl Cluster {
 }
 
 /// Returns the epoch in which `to` leads `partition`, if `elections` is a report by `to` that says so.
-fn leads(elections: &Elections, partition: Partition, to: NodeId) -> Option<Epoch> {
+fn leader_epoch(elections: &Elections, partition: Partition, to: NodeId) -> Option<Epoch> {
     let mut won = elections.won.iter().filter(|_| elections.node == to);
     won.find(|(of, _)| *of == partition).map(|(_, epoch)| *epoch)
 }
@@ -98,7 +98,7 @@ impl Client {
     pub async fn transfer_leadership(&self, partition: Partition, to: NodeId) -> Result<Epoch, Error> {
         let request = ClientRequest::TransferLeadership { partition, to };
         let epoch = match self.send(None, request).await? {
-            ClientReply::Elected(elections) => leads(&elections, partition, to),
+            ClientReply::Elected(elections) => leader_epoch(&elections, partition, to),
             _ => None,
         };
         epoch.ok_or_else(Client::unexpected_reply)

@@ -14,7 +14,7 @@ use std::time::Duration;
 /// How often a router asks a node for the time.
 const CLOCK_READ_EVERY: Duration = Duration::from_secs(10);
 /// How soon a router asks for the time again if the node has not answered.
-const CLOCK_READ_AGAIN: Duration = Duration::from_secs(1);
+const CLOCK_RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 impl Cluster {
     /// Answers a client's request about upgrades or the layout.
@@ -50,7 +50,7 @@ impl Cluster {
     pub async fn versions(&self) -> ClusterVersions {
         let is_answered = |versions: &ClusterVersions| versions.nodes.iter().any(Result::is_ok);
         // Allow extra time, because the connection's greeting takes a round trip of its own.
-        self.until_answered(
+        self.repeat_until_answered(
             |round| self.versions_of_each(round.with_wait(SILENCE)),
             is_answered,
         )
@@ -59,7 +59,9 @@ impl Cluster {
 
     async fn versions_of_each(&self, within: Timeout) -> ClusterVersions {
         let ask = |cluster: Cluster, node| async move {
-            cluster.ask_node(node, UpgradeRequest::Versions, within).await
+            cluster
+                .ask_for_versions(node, UpgradeRequest::Versions, within)
+                .await
         };
         let answers = self.ask_each(ask).await;
         let removed = answers.iter().filter(|(_, answer)| answer.is_none());
@@ -79,7 +81,7 @@ impl Cluster {
         loop {
             let asked_ms = clock.steady_ms();
             let answer = self
-                .ask_node(
+                .ask_for_versions(
                     node,
                     UpgradeRequest::Versions,
                     self.short_timeout().with_wait(SILENCE),
@@ -93,7 +95,7 @@ impl Cluster {
                 clock.hear(node, asked_ms, unix_ms);
             }
             // Retry sooner after a failure, because the node may be starting.
-            tokio::time::sleep(answer.map_or(CLOCK_READ_AGAIN, |_| CLOCK_READ_EVERY)).await;
+            tokio::time::sleep(answer.map_or(CLOCK_RETRY_PAUSE, |_| CLOCK_READ_EVERY)).await;
         }
     }
 
@@ -119,7 +121,7 @@ impl Cluster {
                 return Ok(versions);
             }
             Some(UpgradeStep::Operator(version)) => version,
-            step => return Err(not_ready(&versions, step)),
+            step => return Err(not_ready_error(&versions, step)),
         };
         let unfinished = |why: String| {
             let attempts = format!("{why}. Some nodes may no longer go back. Finish the upgrade again");
@@ -133,7 +135,7 @@ impl Cluster {
         let requests = requests.flat_map(|request| nodes.iter().map(move |node| (*node, request.clone())));
         for (number, (node, request)) in Vec::from_iter(requests).into_iter().enumerate() {
             match self
-                .ask_node(node, request, Timeout::of(self.options.timeout))
+                .ask_for_versions(node, request, Timeout::of(self.options.timeout))
                 .await
             {
                 Ok(_) => {}
@@ -157,7 +159,7 @@ impl Cluster {
         }
     }
 
-    async fn ask_node(
+    async fn ask_for_versions(
         &self,
         node: NodeId,
         request: UpgradeRequest,
@@ -174,7 +176,7 @@ impl Cluster {
 }
 
 /// Builds the error that explains why the upgrade cannot be finished yet.
-fn not_ready(versions: &ClusterVersions, step: Option<UpgradeStep>) -> Error {
+fn not_ready_error(versions: &ClusterVersions, step: Option<UpgradeStep>) -> Error {
     let silent: Vec<NodeId> = versions
         .asked()
         .filter(|(_, node)| node.is_err())

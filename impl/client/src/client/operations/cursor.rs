@@ -43,11 +43,11 @@ impl FromStr for Cursor {
     type Err = InvalidCursor;
 
     fn from_str(text: &str) -> Result<Cursor, InvalidCursor> {
-        read(text).ok_or(InvalidCursor)
+        parse_cursor(text).ok_or(InvalidCursor)
     }
 }
 
-fn read(text: &str) -> Option<Cursor> {
+fn parse_cursor(text: &str) -> Option<Cursor> {
     let parts: Vec<&str> = text.split(':').collect();
     let ["kvc1", history, partition, at, after] = parts[..] else {
         return None;

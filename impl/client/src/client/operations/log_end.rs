@@ -9,7 +9,7 @@ use katakv_wire::wire::Error;
 use std::time::Duration;
 
 /// The timeout of each further request once the leader has been found, if that leader is nearby.
-const QUESTION_TIME: Duration = Duration::from_secs(2);
+const NEARBY_LEADER_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Client {
     /// Returns an entry of the leader's log that is no older than any write which this leader has
@@ -23,7 +23,7 @@ impl Client {
             let committed = finder
                 .get_newest(&mut Session::default(), any_key_in(partition))
                 .await?;
-            finder = self.with_timeout(self.time_for_question(QUESTION_TIME));
+            finder = self.with_timeout(self.time_for_question(NEARBY_LEADER_TIMEOUT));
             let client = finder.waiting_at_most(Duration::ZERO);
             let mut search = Correct.log_end(committed.at);
             while let Some(at) = search.question() {

@@ -12,20 +12,20 @@ impl Cluster {
     /// Returns the status of every node that answers. If the layout seems outdated, for example because a
     /// leader has an unknown follower, this refreshes the layout and asks again.
     pub async fn cluster_status(&self) -> ClusterStatus {
-        let status = self.status_of_known().await;
+        let status = self.status_of_known_nodes().await;
         let led = status.nodes.iter().flatten().flat_map(|node| &node.partitions);
         let mut followers = led.flat_map(|led| &led.followers);
         let is_stale = followers.any(|follower| usize::from(follower.node.0) >= status.nodes.len())
             || !(self.join.is_empty() || self.is_heard());
         match is_stale && Box::pin(self.refresh_layout()).await.is_ok() {
-            true => self.status_of_known().await,
+            true => self.status_of_known_nodes().await,
             false => status,
         }
     }
 
-    async fn status_of_known(&self) -> ClusterStatus {
+    async fn status_of_known_nodes(&self) -> ClusterStatus {
         let is_answered = |status: &ClusterStatus| status.nodes.iter().any(Option::is_some);
-        self.until_answered(|round| self.status_of_each(round), is_answered)
+        self.repeat_until_answered(|round| self.status_of_each(round), is_answered)
             .await
     }
 
@@ -34,13 +34,13 @@ impl Cluster {
     /// A silent node holds up a round only briefly, since the others may have answered. If none has, the name
     /// servers or the links may be slow, so each further round gets twice the time. A round that fails at
     /// once is the last, because nothing listens at the nodes' addresses.
-    pub(crate) async fn until_answered<T, F: Future<Output = T>>(
+    pub(crate) async fn repeat_until_answered<T, F: Future<Output = T>>(
         &self,
         round: impl Fn(Timeout) -> F,
         is_answered: impl Fn(&T) -> bool,
     ) -> T {
         let backoff = Backoff::new(self.options.timeout);
-        let mut silence = self.silence();
+        let mut silence = self.silence_timeout();
         loop {
             let began = Instant::now();
             let left = backoff.remaining().unwrap_or_default();

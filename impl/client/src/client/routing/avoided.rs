@@ -10,41 +10,43 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// After this time a node that has refused is asked again, and a silent one is asked for its status.
-const PAUSE: Duration = Duration::from_secs(1);
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// How a node has responded recently. Requests try the nodes in the order of these variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Standing {
+pub(super) enum Responsiveness {
     Good,
     HasRefused,
     Silent,
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Avoided {
+pub(super) struct AvoidedNodes {
     /// The avoided nodes, each with the end of its pause.
-    nodes: Mutex<BTreeMap<NodeId, (Standing, Instant)>>,
+    nodes: Mutex<BTreeMap<NodeId, (Responsiveness, Instant)>>,
     /// When the latest status probe of each node began.
     probed: Mutex<BTreeMap<NodeId, Instant>>,
 }
 
-impl Avoided {
+impl AvoidedNodes {
     /// Records the result of a request to `node`. `error` is `None` after a success.
-    pub(super) fn note(&self, node: NodeId, error: Option<&AttemptError>) {
+    pub(super) fn note_result(&self, node: NodeId, error: Option<&AttemptError>) {
         let standing = match error {
-            Some(AttemptError::Failed(_)) => Standing::Silent,
-            Some(AttemptError::Refused(Refusal::Busy)) => Standing::HasRefused,
+            Some(AttemptError::Failed(_)) => Responsiveness::Silent,
+            Some(AttemptError::Refused(Refusal::Busy)) => Responsiveness::HasRefused,
             _ => {
                 self.nodes.lock().remove(&node);
                 return;
             }
         };
-        self.nodes.lock().insert(node, (standing, Instant::now() + PAUSE));
+        self.nodes
+            .lock()
+            .insert(node, (standing, Instant::now() + RETRY_PAUSE));
     }
 
     /// Whether `node` has been silent, and has not answered since.
     pub(super) fn is_silent(&self, node: NodeId) -> bool {
-        matches!(self.nodes.lock().get(&node), Some((Standing::Silent, _)))
+        matches!(self.nodes.lock().get(&node), Some((Responsiveness::Silent, _)))
     }
 }
 
@@ -59,31 +61,31 @@ impl Cluster {
         }
         let has_other_address = self.routes.addresses(node).len() > 1;
         let mut avoided = self.avoided.nodes.lock();
-        if has_other_address || !matches!(avoided.get(&node), Some((Standing::Silent, _))) {
-            avoided.insert(node, (Standing::Silent, Instant::now()));
+        if has_other_address || !matches!(avoided.get(&node), Some((Responsiveness::Silent, _))) {
+            avoided.insert(node, (Responsiveness::Silent, Instant::now()));
         }
     }
 
     /// Returns the standing of `node`, which decides how early it is asked. A silent node is probed in the
     /// background after each pause, so that no read has to wait to find out whether it is back.
-    pub(super) fn standing(&self, node: NodeId) -> Standing {
+    pub(super) fn responsiveness(&self, node: NodeId) -> Responsiveness {
         let mut avoided = self.avoided.nodes.lock();
         let Some((standing, until)) = avoided.get_mut(&node) else {
-            return Standing::Good;
+            return Responsiveness::Good;
         };
         match (*standing, Instant::now()) {
             (standing, now) if now < *until => standing,
-            (Standing::Silent, now) => {
-                *until = now + PAUSE;
+            (Responsiveness::Silent, now) => {
+                *until = now + RETRY_PAUSE;
                 self.avoided.probed.lock().insert(node, now);
                 let cluster = self.clone();
                 tokio::spawn(async move {
                     let status = cluster.status(node).await;
-                    cluster.avoided.note(node, status.err().as_ref());
+                    cluster.avoided.note_result(node, status.err().as_ref());
                 });
-                Standing::Silent
+                Responsiveness::Silent
             }
-            _ => Standing::Good,
+            _ => Responsiveness::Good,
         }
     }
 }
@@ -99,15 +101,15 @@ mod tests {
         let refuses = |node, why| {
             cluster
                 .avoided
-                .note(NodeId(node), Some(&AttemptError::Refused(why)))
+                .note_result(NodeId(node), Some(&AttemptError::Refused(why)))
         };
-        let avoided = || [0, 1, 2].map(|node| cluster.standing(NodeId(node)) > Standing::Good);
+        let avoided = || [0, 1, 2].map(|node| cluster.responsiveness(NodeId(node)) > Responsiveness::Good);
         refuses(0, Refusal::Busy);
         refuses(1, Refusal::Busy);
         refuses(2, Refusal::NotServing);
-        cluster.avoided.note(NodeId(1), None);
+        cluster.avoided.note_result(NodeId(1), None);
         assert_eq!(avoided(), [true, false, false]);
-        tokio::time::advance(PAUSE).await;
+        tokio::time::advance(RETRY_PAUSE).await;
         assert_eq!(avoided(), [false; 3]);
     }
 
@@ -121,11 +123,11 @@ mod tests {
         };
         let first = Instant::now();
         for _ in 0..2 {
-            assert_eq!(miss(), (Standing::Silent, first));
-            tokio::time::advance(PAUSE).await;
+            assert_eq!(miss(), (Responsiveness::Silent, first));
+            tokio::time::advance(RETRY_PAUSE).await;
         }
         cluster.routes.found.lock().insert(node, at(2).into());
-        assert_eq!(miss(), (Standing::Silent, Instant::now()));
+        assert_eq!(miss(), (Responsiveness::Silent, Instant::now()));
     }
 
     #[tokio::test(start_paused = true)]
@@ -134,14 +136,14 @@ mod tests {
         let (cluster, node) = (Cluster::new(nodes, Default::default()), NodeId(1));
         let standing_after_failure = |at| {
             cluster.note_out_of_reach(node, at);
-            cluster.standing(node)
+            cluster.responsiveness(node)
         };
         let earlier = Instant::now();
-        tokio::time::advance(PAUSE).await;
-        assert_eq!(standing_after_failure(earlier), Standing::Silent);
+        tokio::time::advance(RETRY_PAUSE).await;
+        assert_eq!(standing_after_failure(earlier), Responsiveness::Silent);
         // The probe succeeds.
-        cluster.avoided.note(node, None);
-        assert_eq!(standing_after_failure(earlier), Standing::Good);
-        assert_eq!(standing_after_failure(Instant::now()), Standing::Silent);
+        cluster.avoided.note_result(node, None);
+        assert_eq!(standing_after_failure(earlier), Responsiveness::Good);
+        assert_eq!(standing_after_failure(Instant::now()), Responsiveness::Silent);
     }
 }

@@ -3,14 +3,14 @@
 //! Besides the configuration, a [`Cluster`] holds only caches, which may be lost at any time: connections,
 //! leaders, the layout, and the cluster's id.
 
-use super::avoided::Avoided;
+use super::avoided::AvoidedNodes;
 use super::detours::Detours;
 use super::distances::Distances;
 use super::latest_bootstrap::LatestBootstrap;
 use super::leader_cache::LeaderCache;
 use super::nearest::Nearest;
 use super::routes::Routes;
-use super::spread::Spread;
+use super::spread::ReadBalancer;
 use super::to_replicas::Pins;
 use katakv_core::{NodeId, Partition, RequestBody};
 use katakv_wire::Address;
@@ -56,14 +56,14 @@ pub struct Cluster {
     pub(super) caller: Caller,
     /// The measured latencies of the nodes, if reads prefer the nearest replica.
     pub(crate) nearest: Option<Arc<Nearest>>,
-    pub(super) avoided: Arc<Avoided>,
+    pub(super) avoided: Arc<AvoidedNodes>,
     pub(super) detours: Arc<Detours>,
     pub(super) distances: Arc<Distances>,
     /// How long session reads take at each node, and whose turn it is.
-    pub(super) spread: Arc<parking_lot::Mutex<Spread>>,
+    pub(super) spread: Arc<parking_lot::Mutex<ReadBalancer>>,
     /// Like `spread`, but for scan pages and reads of several keys. These take too long to be compared with
     /// reads of one key.
-    pub(super) scan_spread: Arc<parking_lot::Mutex<Spread>>,
+    pub(super) scan_spread: Arc<parking_lot::Mutex<ReadBalancer>>,
 }
 
 /// Whose access token goes with the requests.
@@ -198,18 +198,18 @@ impl Cluster {
 
     /// How long to wait for a silent node if the request is not repeated: a tenth of the operation's timeout,
     /// but at least [`SILENCE`].
-    pub(crate) fn silence(&self) -> Duration {
+    pub(crate) fn silence_timeout(&self) -> Duration {
         SILENCE.max(self.options.timeout / 10)
     }
 
     /// The timeout for a request that is not repeated, and that a node answers without waiting.
     pub(crate) fn short_timeout(&self) -> Timeout {
-        Timeout::of(self.options.timeout).or_silence(self.silence())
+        Timeout::of(self.options.timeout).or_silence(self.silence_timeout())
     }
 
     /// The timeout for a long poll, which a node may leave unanswered for `wait`.
     pub(super) fn long_poll_timeout(&self, wait: Duration) -> Timeout {
-        let silence = self.silence();
+        let silence = self.silence_timeout();
         Timeout::of(Duration::MAX).or_silence(silence).with_wait(wait)
     }
 

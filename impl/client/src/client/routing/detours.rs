@@ -4,7 +4,7 @@
 //! Later operations take the same *detour* until the leader answers directly again, or until the detour
 //! fails.
 
-use super::avoided::Standing;
+use super::avoided::Responsiveness;
 use super::cluster::Cluster;
 use katakv_core::{NodeId, Partition, RequestBody};
 use katakv_wire::connection::attempts::AttemptError;
@@ -32,7 +32,7 @@ impl Cluster {
     /// The replica through which `leader` is asked, if it is not asked directly.
     pub(super) fn detour(&self, partition: Partition, leader: NodeId) -> Option<NodeId> {
         let via = *self.detours.0.lock().get(&(partition, leader))?;
-        if self.standing(leader) == Standing::Silent {
+        if self.responsiveness(leader) == Responsiveness::Silent {
             return Some(via);
         }
         self.detours.forget(partition, leader);
@@ -67,8 +67,8 @@ impl Cluster {
                     Err(AttemptError::Failed(CallError::Broken { sent: true, why })),
                 )
             }
-            Ok(reply) if is_forwarded => (leader, self.response(body, reply)),
-            Ok(reply) => (via, self.response(body, reply)),
+            Ok(reply) if is_forwarded => (leader, self.extract_response(body, reply)),
+            Ok(reply) => (via, self.extract_response(body, reply)),
             // Blame the leader, although either node may be the one that has failed.
             Err(error) => (leader, Err(error)),
         }

@@ -57,7 +57,7 @@ impl Default for Distances {
 
 impl Distances {
     /// How much longer than usual `node` may be silent.
-    pub(super) fn of(&self, node: NodeId) -> Duration {
+    pub(super) fn measured_round_trip(&self, node: NodeId) -> Duration {
         self.node(node).get()
     }
 
@@ -139,7 +139,7 @@ mod tests {
         for (took, expected) in [(3000, 6000), (800, 4200), (3000, 4200), (0, 1000)] {
             distances.note_reply(NodeId(255), ms(took));
             assert_eq!(time(), ms(expected), "after {took} ms");
-            assert_eq!(distances.of(NodeId(0)), Duration::ZERO);
+            assert_eq!(distances.measured_round_trip(NodeId(0)), Duration::ZERO);
         }
     }
 }

@@ -77,7 +77,7 @@ impl LeaderSearch {
     }
 
     /// Whether the probable leader has refused a write because its disk is nearly full.
-    pub(crate) fn is_full(&self) -> bool {
+    pub(crate) fn is_leader_disk_full(&self) -> bool {
         self.full.is_some() && self.full == self.hint
     }
 
@@ -98,19 +98,19 @@ impl LeaderSearch {
 
     /// Ends the round, and starts the next one at `node`. Call this when `node` leads but cannot accept the
     /// write yet, since no other replica can accept it either.
-    pub(crate) fn wait_for(&mut self, node: NodeId) {
+    pub(crate) fn restart_round_at(&mut self, node: NodeId) {
         self.hint = Some(node);
         self.asked = [true; REPLICAS + 1];
     }
 
     /// Updates the search with a refusal from `node`. Returns `None` if the refusal says nothing about the
     /// leader. Otherwise returns the leader that it names, which is `Some(None)` if `node` knows none.
-    pub(crate) fn follow(&mut self, node: NodeId, refusal: &Refusal) -> Option<Option<NodeId>> {
+    pub(crate) fn note_refusal(&mut self, node: NodeId, refusal: &Refusal) -> Option<Option<NodeId>> {
         let leader = match refusal {
             Refusal::NotLeader { leader } => *leader,
             Refusal::TransferringLeadership { to } => Some(*to),
             Refusal::NotServing => {
-                self.wait_for(node);
+                self.restart_round_at(node);
                 return None;
             }
             Refusal::DiskFull if self.hint == Some(node) => {
@@ -190,7 +190,7 @@ mod tests {
     fn a_leader_that_needs_time_is_asked_again_after_the_pause() {
         let mut search = search(None);
         assert_eq!(search.next(), Some(NodeId(0)));
-        search.wait_for(NodeId(0));
+        search.restart_round_at(NodeId(0));
         assert_eq!(search.next(), None);
         search.next_round();
         assert_eq!(search.next(), Some(NodeId(0)));
@@ -210,7 +210,7 @@ mod tests {
         ] {
             let mut search = search(Some(NodeId(1)));
             search.next();
-            assert_eq!(search.follow(NodeId(1), &refusal), told, "{refusal}");
+            assert_eq!(search.note_refusal(NodeId(1), &refusal), told, "{refusal}");
             assert_eq!(search.next(), next, "{refusal}");
         }
     }
@@ -219,12 +219,12 @@ mod tests {
     #[test]
     fn there_is_no_room_if_the_leader_has_none() {
         let mut search = search(Some(NodeId(1)));
-        search.follow(NodeId(0), &Refusal::DiskFull);
-        assert!(!search.is_full());
-        search.follow(NodeId(1), &Refusal::DiskFull);
-        assert!(search.is_full());
-        search.follow(NodeId(2), &Refusal::NotServing);
-        assert!(!search.is_full());
+        search.note_refusal(NodeId(0), &Refusal::DiskFull);
+        assert!(!search.is_leader_disk_full());
+        search.note_refusal(NodeId(1), &Refusal::DiskFull);
+        assert!(search.is_leader_disk_full());
+        search.note_refusal(NodeId(2), &Refusal::NotServing);
+        assert!(!search.is_leader_disk_full());
     }
 
     #[test]

@@ -48,7 +48,7 @@ fn nearest(candidates: &[Candidate], before: Option<NodeId>) -> Option<NodeId> {
 }
 
 /// The replica to ask first: `nearest`, unless it is behind and another one is not.
-fn first(candidates: &[Candidate], nearest: NodeId) -> NodeId {
+fn first_to_ask(candidates: &[Candidate], nearest: NodeId) -> NodeId {
     let caught_up: Vec<Candidate> = candidates.iter().copied().filter(|found| !found.behind).collect();
     self::nearest(&caught_up, Some(nearest)).unwrap_or(nearest)
 }
@@ -85,7 +85,7 @@ impl Nearest {
     }
 
     /// The replica to ask first for a read that must include `seen`. `None` if none was measured.
-    pub(crate) fn first(
+    pub(crate) fn first_to_ask(
         &self,
         partition: Partition,
         replicas: [NodeId; REPLICAS],
@@ -107,7 +107,7 @@ impl Nearest {
         });
         let nearest = nearest(&candidates, state.nearest[place])?;
         state.nearest[place] = Some(nearest);
-        Some(first(&candidates, nearest))
+        Some(first_to_ask(&candidates, nearest))
     }
 
     /// The nodes to measure now. Call [`Nearest::record_probe`] for each of them.
@@ -147,13 +147,13 @@ impl Nearest {
     }
 
     /// Drops the estimate of a node that has not replied to a read.
-    pub(crate) fn failed(&self, node: NodeId) {
+    pub(crate) fn record_failure(&self, node: NodeId) {
         self.0.lock().nodes[usize::from(node.0)].estimate = None;
     }
 
     /// Records a replica's reply to a read. `behind` is `None` if the replica has answered, and its last
     /// applied entry if it has refused because it lags.
-    pub(crate) fn read(&self, node: NodeId, partition: Partition, behind: Option<EntryId>) {
+    pub(crate) fn record_read(&self, node: NodeId, partition: Partition, behind: Option<EntryId>) {
         self.0.lock().nodes[usize::from(node.0)].behind[usize::from(partition.0)] = behind;
     }
 }
@@ -208,10 +208,10 @@ mod tests {
     fn a_replica_that_is_behind_is_skipped_unless_all_are() {
         let mut all = candidates([Some(9), Some(30), Some(5)]);
         all[2].behind = true;
-        assert_eq!(first(&all, NodeId(2)), NodeId(0));
+        assert_eq!(first_to_ask(&all, NodeId(2)), NodeId(0));
         all[0].behind = true;
         all[1].behind = true;
-        assert_eq!(first(&all, NodeId(2)), NodeId(2));
+        assert_eq!(first_to_ask(&all, NodeId(2)), NodeId(2));
     }
 
     fn replies(nearest: &Nearest, node: NodeId, ms: u64) {
@@ -229,11 +229,11 @@ mod tests {
         let nearest = Nearest::new(3);
         replies(&nearest, NodeId(1), 5);
         replies(&nearest, NodeId(2), 500);
-        nearest.read(NodeId(1), P, Some(id(6)));
-        assert_eq!(nearest.first(P, ALL, id(7)), Some(NodeId(2)));
-        assert_eq!(nearest.first(P, ALL, id(6)), Some(NodeId(1)));
-        nearest.read(NodeId(1), P, None);
-        assert_eq!(nearest.first(P, ALL, id(7)), Some(NodeId(1)));
+        nearest.record_read(NodeId(1), P, Some(id(6)));
+        assert_eq!(nearest.first_to_ask(P, ALL, id(7)), Some(NodeId(2)));
+        assert_eq!(nearest.first_to_ask(P, ALL, id(6)), Some(NodeId(1)));
+        nearest.record_read(NodeId(1), P, None);
+        assert_eq!(nearest.first_to_ask(P, ALL, id(7)), Some(NodeId(1)));
     }
 
     #[tokio::test(start_paused = true)]
@@ -254,9 +254,9 @@ mod tests {
             replies(&nearest, NodeId(0), 500);
             replies(&nearest, NodeId(1), 100);
         }
-        assert_eq!(nearest.first(P, ALL, EntryId::ZERO), Some(NodeId(1)));
-        nearest.failed(NodeId(0));
+        assert_eq!(nearest.first_to_ask(P, ALL, EntryId::ZERO), Some(NodeId(1)));
+        nearest.record_failure(NodeId(0));
         replies(&nearest, NodeId(0), 5);
-        assert_eq!(nearest.first(P, ALL, EntryId::ZERO), Some(NodeId(0)));
+        assert_eq!(nearest.first_to_ask(P, ALL, EntryId::ZERO), Some(NodeId(0)));
     }
 }

@@ -13,7 +13,7 @@ use tokio::time::sleep;
 
 /// How long a read waits before the leader is asked about its position. Most reads are answered sooner, and
 /// so cost the leader nothing.
-const ASKED_AFTER: Duration = Duration::from_millis(50);
+const POSITION_CHECK_DELAY: Duration = Duration::from_millis(50);
 
 impl Cluster {
     /// Returns an error once the leader has shown that no client was ever given the position `seen`, and
@@ -25,7 +25,7 @@ impl Cluster {
         seen: EntryId,
         key: fn(Partition) -> Bytes,
     ) -> Error {
-        sleep(ASKED_AFTER).await;
+        sleep(POSITION_CHECK_DELAY).await;
         if Box::pin(self.is_never_written(partition, seen, key(partition))).await != Some(true) {
             pending::<()>().await;
         }
@@ -42,7 +42,7 @@ impl Cluster {
         key: Bytes,
     ) -> Option<bool> {
         let read = RequestBody::LinearizableRead { key };
-        let (leader, committed) = self.committed(partition, &read).await?;
+        let (leader, committed) = self.read_leader_position(partition, &read).await?;
         // A leader answers no client before it has committed an entry of its epoch, and this read would include that entry.
         if seen.epoch > committed.epoch {
             return Some(true);
@@ -66,12 +66,16 @@ impl Cluster {
             return Some(false);
         }
         // If the node has answered as the leader of a later epoch, it may have truncated the entry.
-        let (_, committed) = self.committed(partition, &read).await?;
+        let (_, committed) = self.read_leader_position(partition, &read).await?;
         Some(committed.epoch == seen.epoch)
     }
 
     /// Sends the linearizable `read`, and returns the leader and the position at which it has answered.
-    async fn committed(&self, partition: Partition, read: &RequestBody) -> Option<(NodeId, EntryId)> {
+    async fn read_leader_position(
+        &self,
+        partition: Partition,
+        read: &RequestBody,
+    ) -> Option<(NodeId, EntryId)> {
         let response = self.ask_leader(partition, read, 0).await.ok()?;
         match response.reply {
             Reply::Value { at, .. } => Some((response.node, at)),

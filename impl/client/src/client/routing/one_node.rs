@@ -24,7 +24,7 @@ impl Cluster {
 
     pub(crate) async fn status_within(&self, node: NodeId, within: Timeout) -> Result<Status, AttemptError> {
         match self
-            .at_any_address(node, || self.call_within(node, ClientRequest::Status, within))
+            .try_each_address(node, || self.call_within(node, ClientRequest::Status, within))
             .await?
         {
             ClientReply::Status(status) => {
@@ -52,7 +52,7 @@ impl Cluster {
         // Only a plain client starts to follow the layout here. Routers and nodes follow it by their own
         // means.
         if let Caller::Own = self.caller {
-            self.keep_following();
+            self.spawn_layout_watcher();
         }
         let endpoint = self.endpoint(node)?;
         let forwarded_to = request.forward_to();
@@ -92,11 +92,11 @@ impl Cluster {
         }
         self.routes.note_no_answer(node, endpoint);
         match reply? {
-            ClientReply::Failed(Error::WrongCluster(wrong)) => Err(other_cluster(endpoint, wrong)),
+            ClientReply::Failed(Error::WrongCluster(wrong)) => Err(wrong_cluster_error(endpoint, wrong)),
             // While the node list comes only from the configuration, pass the status on, so that
             // `katakv status` can show that the addresses are out of order.
             ClientReply::Status(other) if self.known.now().list().version > 0 => {
-                Err(other_node(endpoint, other.node))
+                Err(wrong_node_error(endpoint, other.node))
             }
             reply => Ok(reply),
         }
@@ -124,11 +124,15 @@ impl Cluster {
             body: body.clone(),
             wait,
         };
-        self.response(body, self.call_within(node, request, within).await?)
+        self.extract_response(body, self.call_within(node, request, within).await?)
     }
 
     /// Extracts the replica's response to `body` from `reply`. A refusal or any other reply becomes an error.
-    pub(super) fn response(&self, body: &RequestBody, reply: ClientReply) -> Result<Response, AttemptError> {
+    pub(super) fn extract_response(
+        &self,
+        body: &RequestBody,
+        reply: ClientReply,
+    ) -> Result<Response, AttemptError> {
         match reply {
             ClientReply::Partition(response) if answers(body, &response.reply) => {
                 self.check_cluster(response.cluster)?;
@@ -157,19 +161,21 @@ impl Cluster {
                 .ask_about_upgrades((self.id(), self.token(&endpoint)), request.clone(), within)
                 .await
             {
-                Ok(UpgradeReply::Failed(Error::WrongCluster(wrong))) => other_cluster(&endpoint, wrong),
-                Ok(UpgradeReply::Node(other)) if other.node != node => other_node(&endpoint, other.node),
+                Ok(UpgradeReply::Failed(Error::WrongCluster(wrong))) => wrong_cluster_error(&endpoint, wrong),
+                Ok(UpgradeReply::Node(other)) if other.node != node => {
+                    wrong_node_error(&endpoint, other.node)
+                }
                 Ok(answer) => return Ok(answer),
                 Err(error) => error,
             };
             self.routes.note_no_answer(node, &endpoint);
             Err(AttemptError::Failed(error))
         };
-        self.at_any_address(node, ask).await
+        self.try_each_address(node, ask).await
     }
 
     /// Calls `ask`, and repeats it for each further address of `node` as long as the node is unreachable.
-    async fn at_any_address<T, F>(&self, node: NodeId, ask: impl Fn() -> F) -> Result<T, AttemptError>
+    async fn try_each_address<T, F>(&self, node: NodeId, ask: impl Fn() -> F) -> Result<T, AttemptError>
     where
         F: Future<Output = Result<T, AttemptError>>,
     {
@@ -187,14 +193,14 @@ impl Cluster {
     }
 }
 
-fn other_cluster(endpoint: &Endpoint, WrongCluster { own, other }: WrongCluster) -> CallError {
+fn wrong_cluster_error(endpoint: &Endpoint, WrongCluster { own, other }: WrongCluster) -> CallError {
     CallError::Unreachable(format!(
         "{} belongs to cluster {other}, not to {own}",
         endpoint.address()
     ))
 }
 
-fn other_node(endpoint: &Endpoint, other: NodeId) -> CallError {
+fn wrong_node_error(endpoint: &Endpoint, other: NodeId) -> CallError {
     CallError::Unreachable(format!(
         "{} is {other}: the addresses are out of order",
         endpoint.address()

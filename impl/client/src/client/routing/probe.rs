@@ -28,7 +28,7 @@ impl Cluster {
         seen: EntryId,
     ) -> Option<NodeId> {
         let mut measuring = self.measure(nearest);
-        let known = || nearest.first(partition, replicas, seen);
+        let known = || nearest.first_to_ask(partition, replicas, seen);
         let first = async { while known().is_none() && measuring.0.join_next().await.is_some() {} };
         // If no node replies in time, the order is as without measurements.
         let _ = timeout(self.options.catch_up_timeout, first).await;
@@ -68,11 +68,11 @@ impl Cluster {
             return;
         };
         match error {
-            None => nearest.read(node, partition, None),
+            None => nearest.record_read(node, partition, None),
             Some(AttemptError::Refused(Refusal::NotCaughtUp { applied })) => {
-                nearest.read(node, partition, Some(*applied));
+                nearest.record_read(node, partition, Some(*applied));
             }
-            Some(AttemptError::Failed(_)) => nearest.failed(node),
+            Some(AttemptError::Failed(_)) => nearest.record_failure(node),
             Some(_) => {}
         }
     }

@@ -15,22 +15,22 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// A turn lasts for at least this long, and for at least [`TURN_READS`] reads.
-const TURN: Duration = Duration::from_millis(10);
+const TURN_TIME_MIN: Duration = Duration::from_millis(10);
 const TURN_READS: u64 = 4;
 /// Smaller differences of latency are noise.
-const NOISE: Duration = Duration::from_millis(2);
+const LATENCY_NOISE: Duration = Duration::from_millis(2);
 /// Added to the leader's latency when followers are compared with it, because the leader has the most to do.
 const LEADER_PENALTY: Duration = Duration::from_millis(10);
 /// The latency is a moving average over about this many reads.
 const WINDOW_READS: u64 = 512;
 /// Keeps retries of a slow node cheap. After `n` reads with latency `t`, the node is skipped until other nodes
-/// have answered `PAUSE_FACTOR * n` reads and the time `PAUSE_FACTOR * t` has passed.
-const PAUSE_FACTOR: u32 = 64;
+/// have answered `SLOW_NODE_PAUSE_FACTOR * n` reads and the time `SLOW_NODE_PAUSE_FACTOR * t` has passed.
+const SLOW_NODE_PAUSE_FACTOR: u32 = 64;
 /// A slow node gets its next trial after this time at the latest.
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Default)]
-pub(super) struct Spread {
+pub(super) struct ReadBalancer {
     nodes: BTreeMap<NodeId, Measurement>,
     /// How many reads all nodes have answered.
     reads: u64,
@@ -45,7 +45,7 @@ struct Measurement {
     samples: u64,
     /// The moving average of the squared latencies, in square seconds.
     mean_square: f64,
-    /// When the node answered last, and [`Spread::reads`] at that time.
+    /// When the node answered last, and [`ReadBalancer::reads`] at that time.
     last_at: Instant,
     last_read: u64,
 }
@@ -56,12 +56,12 @@ impl Measurement {
     }
 }
 
-impl Spread {
+impl ReadBalancer {
     /// Records a session read that `node` has answered.
     pub(super) fn record(&mut self, node: NodeId, began: Instant, now: Instant) {
         let (turn_at, turn_read) = *self.turn_began.get_or_insert((began, self.reads));
         self.reads += 1;
-        if self.reads >= turn_read + TURN_READS && now >= turn_at + TURN {
+        if self.reads >= turn_read + TURN_READS && now >= turn_at + TURN_TIME_MIN {
             self.turn = self.turn.wrapping_add(1);
             self.turn_began = None;
         }
@@ -101,7 +101,7 @@ impl Spread {
             // it is fast: otherwise two equally slow followers would never count as slow.
             Some(latency.unwrap_or_default() + LEADER_PENALTY)
         });
-        let limit = 2 * to_beat.min().unwrap_or_default() + NOISE;
+        let limit = 2 * to_beat.min().unwrap_or_default() + LATENCY_NOISE;
         let mut ranked = latencies.map(|(node, latency)| match latency {
             Some(latency) if latency > limit => (Rank::Slow(latency), node),
             _ if Some(node) == leader => (Rank::Leader, node),
@@ -120,8 +120,8 @@ impl Spread {
         let found = *self.nodes.get(&node)?;
         let unused_for = now - found.last_at;
         let reads_elsewhere = self.reads - found.last_read;
-        let has_sat_out = reads_elsewhere >= (found.samples + 1) * u64::from(PAUSE_FACTOR)
-            && unused_for >= found.latency() * PAUSE_FACTOR;
+        let has_sat_out = reads_elsewhere >= (found.samples + 1) * u64::from(SLOW_NODE_PAUSE_FACTOR)
+            && unused_for >= found.latency() * SLOW_NODE_PAUSE_FACTOR;
         (!has_sat_out && unused_for < PAUSE_MAX).then_some(found)
     }
 }

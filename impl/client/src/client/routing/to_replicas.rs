@@ -8,9 +8,9 @@
 //! replica to refuse, unless no other replica is left to ask. After refusing, the replica is avoided for a
 //! while, like one that does not answer.
 
-use super::avoided::Standing;
+use super::avoided::Responsiveness;
 use super::cluster::Cluster;
-use super::spread::Spread;
+use super::spread::ReadBalancer;
 use katakv_core::session::is_final;
 use katakv_core::{Fate, NodeId, PARTITIONS, Partition, REPLICAS, Refusal, Reply, RequestBody};
 use katakv_wire::connection::attempts::{AttemptError, Attempts};
@@ -58,7 +58,7 @@ impl Cluster {
                 let pinned = *pin.lock().get_or_insert(order[0]);
                 order.sort_by_key(|node| *node != pinned);
             }
-            let mut order = order.map(|node| (self.standing(node), node));
+            let mut order = order.map(|node| (self.responsiveness(node), node));
             order.sort_by_key(|(standing, _)| *standing);
             for (place, (_, node)) in order.into_iter().enumerate() {
                 let Some(left) = backoff.remaining() else {
@@ -68,7 +68,7 @@ impl Cluster {
                 let is_read = body.seen().is_some();
                 let has_next = order
                     .get(place + 1)
-                    .is_some_and(|(next, _)| *next < Standing::Silent);
+                    .is_some_and(|(next, _)| *next < Responsiveness::Silent);
                 let ms = wait.as_millis() as u32;
                 let asked = if is_read && has_next && is_first_round {
                     Wait::IfCurrent(ms)
@@ -88,10 +88,12 @@ impl Cluster {
                 }
                 // Other failures say nothing about latency: a dead node refuses faster than any other answers.
                 if is_read && let Ok(_) | Err(AttemptError::Refused(Refusal::NotCaughtUp { .. })) = result {
-                    self.spread_of(body).lock().record(node, began, Instant::now());
+                    self.read_balancer(body)
+                        .lock()
+                        .record(node, began, Instant::now());
                 }
                 self.observe_read(node, partition, result.as_ref().err());
-                self.avoided.note(node, result.as_ref().err());
+                self.avoided.note_result(node, result.as_ref().err());
                 match result {
                     Ok(response) if is_final(body, &response.reply) => {
                         if let Some(pin) = pin {
@@ -116,7 +118,7 @@ impl Cluster {
                         is_busy |= error == AttemptError::Refused(Refusal::Busy);
                         backoff.note_failure(node, attempt);
                         is_heard |= !matches!(error, AttemptError::Failed(_) | AttemptError::NoSuchNode);
-                        self.follow_refusal(node, partition, &error).await;
+                        self.refresh_after_refusal(node, partition, &error).await;
                         attempts.record(node, error);
                     }
                 }
@@ -155,12 +157,12 @@ impl Cluster {
         }
         // Stale reads have no session that keeps them from going back in time, so they do not take turns.
         let takes_turns = body.seen().is_some();
-        self.spread_of(body)
+        self.read_balancer(body)
             .lock()
             .order(replicas, leader, takes_turns, Instant::now())
     }
 
-    fn spread_of(&self, body: &RequestBody) -> &Mutex<Spread> {
+    fn read_balancer(&self, body: &RequestBody) -> &Mutex<ReadBalancer> {
         match body {
             RequestBody::Scan { .. } | RequestBody::ReadKeys { .. } => &self.scan_spread,
             _ => &self.spread,

@@ -92,7 +92,7 @@ async fn a_client_looks_at_the_layout_only_if_a_reply_does_not_fit_or_others_may
         let has_learned = || cluster.layout().holds(NodeId(3), P);
         for _ in 0..100 {
             match &error {
-                Some(error) => cluster.follow_refusal(NodeId(2), P, error).await,
+                Some(error) => cluster.refresh_after_refusal(NodeId(2), P, error).await,
                 None => cluster.ask_others_for_layout(P).await,
             }
             assert_eq!(

@@ -6,7 +6,7 @@ const FAR: Duration = Duration::from_millis(100);
 
 /// A client that makes one read after the other, on a clock of its own.
 struct Reader {
-    spread: Spread,
+    spread: ReadBalancer,
     leader: Option<NodeId>,
     now: Instant,
 }
@@ -14,7 +14,7 @@ struct Reader {
 impl Reader {
     fn new(leader: Option<u8>) -> Reader {
         Reader {
-            spread: Spread::default(),
+            spread: ReadBalancer::default(),
             leader: leader.map(NodeId),
             now: Instant::now(),
         }
