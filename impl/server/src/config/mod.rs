@@ -225,14 +225,14 @@ impl ConfigFile {
         config.http.clone_from(&node.http);
         config.redis.clone_from(&node.redis);
         config.redis_nodes.clone_from(&self.redis_nodes);
-        set(&mut config.workers, node.workers);
-        set(&mut config.timing.heartbeat, timing.heartbeat_ms.map(ms));
-        set(&mut config.timing.election_min, timing.election_min_ms.map(ms));
-        set(&mut config.timing.election_max, timing.election_max_ms.map(ms));
+        override_default(&mut config.workers, node.workers);
+        override_default(&mut config.timing.heartbeat, timing.heartbeat_ms.map(ms));
+        override_default(&mut config.timing.election_min, timing.election_min_ms.map(ms));
+        override_default(&mut config.timing.election_max, timing.election_max_ms.map(ms));
         let balance_after = timing
             .balance_after_ms
             .map(|after| NonZeroU32::new(after).map(ms));
-        set(&mut config.balance_after, balance_after);
+        override_default(&mut config.balance_after, balance_after);
         for (limit, value) in [
             (&mut config.limits.window, limits.window),
             (&mut config.limits.append_entries_max, limits.append_entries_max),
@@ -241,18 +241,18 @@ impl ConfigFile {
             (&mut config.limits.reads_waiting_max, limits.reads_waiting_max),
             (&mut config.limits.leader_acks_max, limits.leader_acks_max),
         ] {
-            set(limit, value.map(NonZeroU32::get));
+            override_default(limit, value.map(NonZeroU32::get));
         }
-        set(&mut config.ttl_keys_max, limits.ttl_keys_max);
-        set(
+        override_default(&mut config.ttl_keys_max, limits.ttl_keys_max);
+        override_default(
             &mut config.wal.segment_bytes,
             wal.segment_bytes.map(NonZeroU64::get),
         );
-        set(
+        override_default(
             &mut config.checkpoint_bytes,
             wal.checkpoint_bytes.map(NonZeroU64::get),
         );
-        set(&mut config.disk_reserve_bytes, disk.reserve_bytes);
+        override_default(&mut config.disk_reserve_bytes, disk.reserve_bytes);
         config.security.clone_from(security);
         config.connections = self.connections;
         config
@@ -264,7 +264,7 @@ fn ms(ms: NonZeroU32) -> Duration {
 }
 
 /// Replaces a default value, if the file has another one.
-fn set<T>(setting: &mut T, value: Option<T>) {
+fn override_default<T>(setting: &mut T, value: Option<T>) {
     if let Some(value) = value {
         *setting = value;
     }
@@ -275,7 +275,7 @@ impl FromStr for ConfigFile {
 
     fn from_str(text: &str) -> Result<ConfigFile, ConfigError> {
         let wrong = <toml::de::Error as serde::de::Error>::custom::<String>;
-        let text = &typed::with_numbers(text).map_err(wrong)?;
+        let text = &typed::rewrite_units_as_numbers(text).map_err(wrong)?;
         let former_keys = unknown_keys::check(&text.parse()?)?;
         // Parsed from the text, not from the table: only then do errors name the line.
         let mut file: ConfigFile = toml::from_str(text)?;

@@ -54,10 +54,10 @@ pub fn size_in(unit: u64, text: &str) -> Result<u64, String> {
 
 /// Expands `~` at the beginning of a path to the home directory, as a shell does.
 pub fn path(path: PathBuf) -> Result<PathBuf, String> {
-    path_with(env::home_dir(), path)
+    expand_home(env::home_dir(), path)
 }
 
-fn path_with(home: Option<PathBuf>, path: PathBuf) -> Result<PathBuf, String> {
+fn expand_home(home: Option<PathBuf>, path: PathBuf) -> Result<PathBuf, String> {
     let first = path.iter().next().and_then(|first| first.to_str());
     // Keep a path that exists as written: 0.1.0 created a folder with that literal name, and the data is
     // there.
@@ -77,13 +77,14 @@ fn path_with(home: Option<PathBuf>, path: PathBuf) -> Result<PathBuf, String> {
 /// Rewrites a configuration's text so that each time and size is the plain number that its key expects.
 /// Rewriting the text keeps the line numbers in the parser's errors right. A time or size may lack its
 /// quotes.
-pub(super) fn with_numbers(text: &str) -> Result<String, String> {
+pub(super) fn rewrite_units_as_numbers(text: &str) -> Result<String, String> {
     let mut plain = String::new();
     for (number, line) in (1..).zip(text.lines()) {
         let (code, comment) = line.split_at(line.find('#').unwrap_or(line.len()));
         // An inline table has several settings on one line.
         for setting in code.split_inclusive([',', '{', '}']) {
-            let converted = as_number(setting).map_err(|why| format!("line {number}: {why}"))?;
+            let converted =
+                rewrite_setting_as_number(setting).map_err(|why| format!("line {number}: {why}"))?;
             plain += converted.as_deref().unwrap_or(setting);
         }
         plain += comment;
@@ -94,7 +95,7 @@ pub(super) fn with_numbers(text: &str) -> Result<String, String> {
 
 /// Rewrites `key = value` with a plain number as its value, if the key expects a time or size and the value
 /// has a unit or quotes. Otherwise returns `None`.
-fn as_number(setting: &str) -> Result<Option<String>, String> {
+fn rewrite_setting_as_number(setting: &str) -> Result<Option<String>, String> {
     let Some((key, rest)) = setting.split_once('=') else {
         return Ok(None);
     };
@@ -139,7 +140,7 @@ mod tests {
 
     #[test]
     fn a_tilde_is_the_home_directory_or_an_error() {
-        let with = |home: Option<&str>, path: &str| path_with(home.map(PathBuf::from), path.into()).ok();
+        let with = |home: Option<&str>, path: &str| expand_home(home.map(PathBuf::from), path.into()).ok();
         assert_eq!(with(Some("/h"), "~/kv"), Some("/h/kv".into()));
         for same in ["kv/~", "./~/kv", "~notes", ""] {
             assert_eq!(with(Some("/h"), same), Some(same.into()));
@@ -152,9 +153,9 @@ mod tests {
         let text = "a_ms = '1.5s' # b_ms = x\nwal = { c_bytes = 1KiB, d_bytes_max = \"2 KiB\" }\ne_ms = 1_000\nf = '1s'\n";
         let expected =
             "a_ms = 1500# b_ms = x\nwal = { c_bytes = 1024, d_bytes_max = 2048}\ne_ms = 1_000\nf = '1s'\n";
-        assert_eq!(with_numbers(text).as_deref(), Ok(expected));
+        assert_eq!(rewrite_units_as_numbers(text).as_deref(), Ok(expected));
         assert!(
-            with_numbers("\na_ms = 'often'")
+            rewrite_units_as_numbers("\na_ms = 'often'")
                 .unwrap_err()
                 .starts_with("line 2: a_ms: `often` is no time")
         );

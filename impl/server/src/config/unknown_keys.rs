@@ -8,7 +8,7 @@ use toml::{Table, Value};
 const SIMILARITY_MIN: f64 = 0.75;
 
 /// The keys from before 0.1.0, each with its current name.
-const FORMER: [(&str, &str); 3] = [
+const RENAMED_KEYS: [(&str, &str); 3] = [
     ("limits.lives_max", "limits.ttl_keys_max"),
     ("node.owners", "node.workers"),
     ("router.deadline_ms", "router.timeout_ms"),
@@ -18,9 +18,9 @@ const FORMER: [(&str, &str); 3] = [
 /// name.
 pub(super) fn check(table: &Table) -> Result<Vec<(&'static str, &'static str)>, ConfigError> {
     let example: Table = EXAMPLE.parse().expect("the example is TOML");
-    let known = paths(&example);
-    let found = paths(table);
-    let former = FORMER
+    let known = key_paths(&example);
+    let found = key_paths(table);
+    let former = RENAMED_KEYS
         .into_iter()
         .filter(|(key, _)| found.iter().any(|path| path == key));
     let former: Vec<_> = former.collect();
@@ -45,12 +45,16 @@ pub(super) fn check(table: &Table) -> Result<Vec<(&'static str, &'static str)>, 
 }
 
 /// Returns the path of every key in `table` and in its nested tables, such as `limits` and `limits.window`.
-fn paths(table: &Table) -> Vec<String> {
+fn key_paths(table: &Table) -> Vec<String> {
     let mut paths = Vec::new();
     for (key, value) in table {
         paths.push(key.clone());
         if let Value::Table(inner) = value {
-            paths.extend(self::paths(inner).into_iter().map(|path| format!("{key}.{path}")));
+            paths.extend(
+                self::key_paths(inner)
+                    .into_iter()
+                    .map(|path| format!("{key}.{path}")),
+            );
         }
     }
     paths

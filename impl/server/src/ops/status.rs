@@ -68,8 +68,8 @@ pub fn json(status: &ClusterStatus) -> Value {
     let nodes = (0..=u8::MAX).map(NodeId).zip(&status.nodes);
     json!({
         "cluster": cluster.map(|cluster| cluster.to_string()),
-        "nodes": nodes.map(|(node, status)| of_node(node, status.as_ref())).collect::<Vec<_>>(),
-        "partitions": partitions(status).map(of_partition).collect::<Vec<_>>(),
+        "nodes": nodes.map(|(node, status)| node_json(node, status.as_ref())).collect::<Vec<_>>(),
+        "partitions": partitions(status).map(partition_json).collect::<Vec<_>>(),
         "failures": status.failures,
     })
 }
@@ -99,7 +99,7 @@ pub fn size(bytes: u64) -> String {
     ByteSize(bytes).display().iec().to_string()
 }
 
-fn of_node(node: NodeId, status: Option<&Status>) -> Value {
+fn node_json(node: NodeId, status: Option<&Status>) -> Value {
     let disk_usage = status.map(|status| status.disk_usage);
     json!({
         "node": node.to_string(),
@@ -110,7 +110,7 @@ fn of_node(node: NodeId, status: Option<&Status>) -> Value {
     })
 }
 
-fn of_partition(of: PartitionView<'_>) -> Value {
+fn partition_json(of: PartitionView<'_>) -> Value {
     let replicas = (0..=u8::MAX)
         .map(NodeId)
         .zip(&of.replicas)

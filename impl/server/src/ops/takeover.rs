@@ -49,7 +49,7 @@ impl<'a> Reports<'a> {
             });
             let of_replica = |member| {
                 own_blocker(&of, member)
-                    .or_else(|| self.of_link(member, member))
+                    .or_else(|| self.link_blocker(member, member))
                     .filter(|_| !is_out_of_sight(member))
                     .or_else(|| {
                         self.health_report(member)?
@@ -57,9 +57,9 @@ impl<'a> Reports<'a> {
                             .then_some(TransferBlocker::Damaged)
                     })
                     .or_else(|| self.sickness(member))
-                    .or_else(|| find(unfit.as_ref()?, member))
+                    .or_else(|| value_for_key(unfit.as_ref()?, member))
             };
-            let of_link = |from, to| self.of_link(from, to).filter(|_| from != to);
+            let of_link = |from, to| self.link_blocker(from, to).filter(|_| from != to);
             match awaited(layout.members(partition), Some(node), of_replica, of_link) {
                 Some(awaited) => Some(format!("{partition} needs {node}, because {awaited}")),
                 // Only a leader knows who has caught up.
@@ -90,7 +90,7 @@ impl<'a> Reports<'a> {
     ) -> Option<Awaited> {
         let of = partitions(self.status).nth(partition.0.into())?;
         let of_replica = |member| own_blocker(&of, member).filter(|_| member != joining);
-        let of_link = |from, to| self.of_link(from, to).filter(|blocker| blocker.rules_out());
+        let of_link = |from, to| self.link_blocker(from, to).filter(|blocker| blocker.rules_out());
         awaited(members, None, of_replica, of_link)
     }
 
@@ -135,8 +135,8 @@ impl<'a> Reports<'a> {
         self.health_reports.iter().find(|report| report.node == node)
     }
 
-    fn of_link(self, from: NodeId, to: NodeId) -> Option<TransferBlocker> {
-        find(&self.health_report(from)?.peers, to)
+    fn link_blocker(self, from: NodeId, to: NodeId) -> Option<TransferBlocker> {
+        value_for_key(&self.health_report(from)?.peers, to)
     }
 
     /// Returns the sickness of `node`, if any peer reports one. One report is enough, because peers only
@@ -145,14 +145,14 @@ impl<'a> Reports<'a> {
         let mut reported = self
             .health_reports
             .iter()
-            .filter_map(|report| find(&report.peers, node));
+            .filter_map(|report| value_for_key(&report.peers, node));
         reported.find(|blocker| matches!(blocker, TransferBlocker::Sick(_)))
     }
 
     /// Whether the report of `member` is missing only because its link to `asker` is cut, while another
     /// replica of the partition still hears it. If so, the caller checks `member` by its peers' reports.
     fn is_behind_cut_link(self, of: &PartitionView<'_>, asker: NodeId, member: NodeId) -> bool {
-        let is_silent = |from, to| self.of_link(from, to) == Some(TransferBlocker::Silent);
+        let is_silent = |from, to| self.link_blocker(from, to) == Some(TransferBlocker::Silent);
         let is_witness = |witness| {
             own_blocker(of, witness).is_none() && !is_silent(witness, witness) && !is_silent(witness, member)
         };
@@ -165,7 +165,7 @@ impl<'a> Reports<'a> {
     /// report from a leader of the latest epoch.
     fn unfit_followers(self, of: &PartitionView<'_>) -> Option<Vec<(NodeId, TransferBlocker)>> {
         of.led.filter(|led| led.epoch == of.epoch)?;
-        find(&self.health_report(of.leader?)?.followers, of.partition)
+        value_for_key(&self.health_report(of.leader?)?.followers, of.partition)
     }
 }
 
@@ -178,7 +178,7 @@ fn own_blocker(of: &PartitionView<'_>, node: NodeId) -> Option<TransferBlocker> 
     }
 }
 
-fn find<K: PartialEq, V: Clone>(pairs: &[(K, V)], wanted: K) -> Option<V> {
+fn value_for_key<K: PartialEq, V: Clone>(pairs: &[(K, V)], wanted: K) -> Option<V> {
     pairs
         .iter()
         .find(|(key, _)| *key == wanted)

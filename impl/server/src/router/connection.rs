@@ -1,6 +1,6 @@
 //! Serves one client connection of a router, and forwards its requests to the nodes.
 
-use super::slow_reads::{ByAddress, SlowReads};
+use super::slow_reads::{SlowReads, SlowReadsByAddress};
 use katakv_client::client::Cluster;
 use katakv_listener::admission::Admission;
 use katakv_listener::capacity::budget::{Share, network_of};
@@ -23,7 +23,7 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 /// How often a router tells a client that it still works on a request. Otherwise the client would take the connection for dead.
-const SIGN_EVERY: Duration = Duration::from_millis(250);
+const KEEPALIVE_INTERVAL: Duration = Duration::from_millis(250);
 
 /// How many requests one connection may have in flight. Further requests are read only as replies are sent. A
 /// client opens another connection before it reaches this limit, so slow requests do not hold up the others.
@@ -36,7 +36,7 @@ pub(super) struct Shared {
     /// The signal that the router is stopping.
     pub(super) closing: Closing,
     admission: Admission,
-    slow_reads: ByAddress,
+    slow_reads: SlowReadsByAddress,
 }
 
 impl Shared {
@@ -46,7 +46,7 @@ impl Shared {
             capacity,
             closing,
             admission: Admission::default(),
-            slow_reads: ByAddress::default(),
+            slow_reads: SlowReadsByAddress::default(),
         }
     }
 }
@@ -89,7 +89,7 @@ pub(super) async fn serve(
         Purpose::Client => {
             let service = RouterService {
                 shared: Arc::clone(&shared),
-                slow_reads: shared.slow_reads.of(network_of(connection.addr)).await,
+                slow_reads: shared.slow_reads.get_or_create(network_of(connection.addr)).await,
             };
             exchange::serve((reader, writer), &connection, place, &shared.capacity, &service).await
         }
@@ -120,7 +120,7 @@ impl Service for RouterService {
         };
         let Some(permit) = permit else {
             self.shared.capacity.counters.reached(Bound::Requests);
-            return reply.send(busy(), busy);
+            return reply.send(busy_reply(), busy_reply);
         };
         let span = Span::below("router", span);
         // The request stays in memory until a node has answered it.
@@ -130,13 +130,13 @@ impl Service for RouterService {
         tasks.spawn(async move {
             let mut answering = pin!(span.run(slow_reads.send(&nodes, cluster, request)));
             let answer = loop {
-                match timeout(SIGN_EVERY, &mut answering).await {
+                match timeout(KEEPALIVE_INTERVAL, &mut answering).await {
                     Ok(answer) => break answer,
                     Err(_) => reply.send_sign(),
                 }
             };
             drop((memory, permit));
-            reply.send(answer.unwrap_or_else(ClientReply::Failed), no_memory);
+            reply.send(answer.unwrap_or_else(ClientReply::Failed), no_memory_reply);
         });
     }
 
@@ -146,14 +146,14 @@ impl Service for RouterService {
 }
 
 /// Builds the reply for a request that is refused because too many requests wait for nodes.
-fn busy() -> ClientReply {
+fn busy_reply() -> ClientReply {
     let attempts = "the router has too many requests in progress".to_owned();
     ClientReply::Failed(Error::unanswered(attempts, false))
 }
 
 /// Builds the reply that replaces a large reply for which there is no memory. Only reads have large replies,
 /// so nothing was changed.
-fn no_memory() -> ClientReply {
+fn no_memory_reply() -> ClientReply {
     let attempts = "the router has no memory for the reply: too many wait to be read".to_owned();
     ClientReply::Failed(Error::unanswered(attempts, false))
 }

@@ -222,7 +222,7 @@ impl Router {
         for listener in http {
             let cluster = Cluster::clone(&cluster);
             let http_state = HttpState::new(None, cluster, bounds.clone(), credentials.clone());
-            let http_state = http_state.known_as(config.own_addresses(), &config.security);
+            let http_state = http_state.with_host_names(config.own_addresses(), &config.security);
             probes.push(tasks.spawn(http::run(listener, http_state)));
         }
         let connections = config.connections.within_open_files(cluster.connections_max());

@@ -30,18 +30,18 @@ const SLOW_AFTER: Duration = Duration::from_secs(1);
 /// node has room for those replies.
 const BACKLOG_BYTES: u64 = 128 << 20;
 
-/// The expected size of all replies that the slow reads of one [`Group`] may ask for at a time.
+/// The expected size of all replies that the slow reads of one [`ReadGroup`] may ask for at a time.
 const TURNS_BYTES: u32 = 16 << 20;
 
-/// Each reply has the weight `1 / AVERAGE_OVER` in the moving average of reply sizes.
-const AVERAGE_OVER: u32 = 8;
+/// Each reply has the weight `1 / AVERAGE_WINDOW_REPLIES` in the moving average of reply sizes.
+const AVERAGE_WINDOW_REPLIES: u32 = 8;
 
 /// The [`SlowReads`] of each address that has a connection.
 #[derive(Default)]
-pub(super) struct ByAddress(Mutex<BTreeMap<IpAddr, Weak<SlowReads>>>);
+pub(super) struct SlowReadsByAddress(Mutex<BTreeMap<IpAddr, Weak<SlowReads>>>);
 
-impl ByAddress {
-    pub(super) async fn of(&self, address: IpAddr) -> Arc<SlowReads> {
+impl SlowReadsByAddress {
+    pub(super) async fn get_or_create(&self, address: IpAddr) -> Arc<SlowReads> {
         let mut addresses = self.0.lock().await;
         addresses
             .get(&address)
@@ -58,7 +58,7 @@ impl ByAddress {
 /// The groups of one address, by partition and by whether the reads need the leader. So reads that wait for an election
 /// hold up neither other partitions nor reads of followers.
 #[derive(Default)]
-pub(super) struct SlowReads([[Group; 2]; PARTITIONS as usize]);
+pub(super) struct SlowReads([[ReadGroup; 2]; PARTITIONS as usize]);
 
 impl SlowReads {
     /// Calls [`Cluster::send`] for a client at this address, and makes a slow read wait for its turn.
@@ -75,16 +75,21 @@ impl SlowReads {
         let reply = group
             .run(read, || self.has_backlog(), slow_after, nodes.timeout())
             .await?;
-        group.note(&reply);
+        group.note_reply_size(&reply);
         Ok(reply)
     }
 
     fn has_backlog(&self) -> bool {
-        self.0.iter().flatten().map(Group::expected_bytes).sum::<u64>() > BACKLOG_BYTES
+        self.0
+            .iter()
+            .flatten()
+            .map(ReadGroup::expected_bytes)
+            .sum::<u64>()
+            > BACKLOG_BYTES
     }
 
     /// The group of a request that reads values, and the time after which that read is slow.
-    fn group_of(&self, request: &ClientRequest) -> Option<(&Group, Duration)> {
+    fn group_of(&self, request: &ClientRequest) -> Option<(&ReadGroup, Duration)> {
         use RequestBody::{LinearizableRead, Read, Scan, StaleRead};
         let ClientRequest::Partition {
             partition,
@@ -102,7 +107,7 @@ impl SlowReads {
 }
 
 /// The reads that share turns.
-struct Group {
+struct ReadGroup {
     /// The moving average of the reply sizes, at most [`TURNS_BYTES`]. It serves as the estimate, because a
     /// request does not show the size of its reply.
     reply_bytes: AtomicU32,
@@ -114,9 +119,9 @@ struct Group {
     queue: Mutex<()>,
 }
 
-impl Default for Group {
-    fn default() -> Group {
-        Group {
+impl Default for ReadGroup {
+    fn default() -> ReadGroup {
+        ReadGroup {
             reply_bytes: AtomicU32::new(0),
             reads: Arc::default(),
             turns: Semaphore::new(TURNS_BYTES as usize),
@@ -125,7 +130,7 @@ impl Default for Group {
     }
 }
 
-impl Group {
+impl ReadGroup {
     fn reply_bytes(&self) -> u32 {
         self.reply_bytes.load(Ordering::Relaxed)
     }
@@ -136,9 +141,9 @@ impl Group {
 
     /// Adds the size of `reply` to the moving average. One of two concurrent updates may be lost, which does
     /// an average no harm.
-    fn note(&self, reply: &ClientReply) {
+    fn note_reply_size(&self, reply: &ClientReply) {
         let bytes = reply.bytes().min(TURNS_BYTES as usize) as u32;
-        let average = (self.reply_bytes() * (AVERAGE_OVER - 1) + bytes) / AVERAGE_OVER;
+        let average = (self.reply_bytes() * (AVERAGE_WINDOW_REPLIES - 1) + bytes) / AVERAGE_WINDOW_REPLIES;
         self.reply_bytes.store(average, Ordering::Relaxed);
     }
 

@@ -168,7 +168,7 @@ async fn run(
     tasks.spawn({
         let probe = probe.clone();
         async move {
-            probe.started().await;
+            probe.wait_until_started().await;
             report_ready();
         }
     });
@@ -179,7 +179,7 @@ async fn run(
         credentials.clone(),
     );
     let own_addresses = config.listen.iter().chain(&config.http).chain(&config.redis);
-    let http_state = http_state.known_as(own_addresses.chain(&config.redis_nodes), &config.security);
+    let http_state = http_state.with_host_names(own_addresses.chain(&config.redis_nodes), &config.security);
     let http_listeners = Listener::bind_all(&config.http).await?;
     let redis_listeners = Listener::bind_all(&config.redis).await?;
     let (snapshots, queues) = snapshots::channels();

@@ -12,7 +12,7 @@ use std::fs;
 use std::path::Path;
 
 /// How often the copy of a partition may break off after it has begun.
-const BREAKS_MAX: u32 = 50;
+const INTERRUPTIONS_MAX: u32 = 50;
 
 /// Writes a snapshot of every partition into `dir`, which must be empty or not exist. Each snapshot has every
 /// write that was acknowledged before the call. The snapshot comes from the leader if possible, and otherwise
@@ -22,7 +22,7 @@ const BREAKS_MAX: u32 = 50;
 /// `Io`, `NotEmpty`, `Unavailable` or `Suspect`. After an error, or if the future is dropped, nothing of the
 /// backup is left in `dir`.
 pub async fn create(cluster: &Cluster, dir: &Path) -> Result<(Manifest, Marks), BackupError> {
-    let unfinished = Unfinished::claim(dir)?;
+    let unfinished = UnfinishedBackup::claim(dir)?;
     let (manifest, marks) = write(cluster, dir).await?;
     unfinished.finish(&manifest, &marks)?;
     Ok((manifest, marks))
@@ -30,11 +30,11 @@ pub async fn create(cluster: &Cluster, dir: &Path) -> Result<(Manifest, Marks), 
 
 /// A guard for the directory of an unfinished backup. Dropping it removes the backup's files, so that the
 /// next backup finds the directory empty.
-pub(super) struct Unfinished<'a>(&'a Path);
+pub(super) struct UnfinishedBackup<'a>(&'a Path);
 
-impl<'a> Unfinished<'a> {
+impl<'a> UnfinishedBackup<'a> {
     /// Checks that `dir` is empty, and claims it so that no other backup writes there.
-    pub(super) fn claim(dir: &'a Path) -> Result<Unfinished<'a>, BackupError> {
+    pub(super) fn claim(dir: &'a Path) -> Result<UnfinishedBackup<'a>, BackupError> {
         directory::create(dir).map_err(BackupError::io("create", dir))?;
         if !directory::is_empty(dir).map_err(BackupError::io("list", dir))? {
             return Err(BackupError::NotEmpty { dir: dir.to_owned() });
@@ -43,7 +43,7 @@ impl<'a> Unfinished<'a> {
         // would remove the files of both.
         let [.., unfinished] = manifest::paths(dir);
         fs::File::create_new(&unfinished).map_err(BackupError::io("create", &unfinished))?;
-        Ok(Unfinished(dir))
+        Ok(UnfinishedBackup(dir))
     }
 
     /// Stores the manifest, which completes the backup, and releases the claim on the directory.
@@ -56,7 +56,7 @@ impl<'a> Unfinished<'a> {
     }
 }
 
-impl Drop for Unfinished<'_> {
+impl Drop for UnfinishedBackup<'_> {
     fn drop(&mut self) {
         let states = Partition::all().map(|partition| files::path(self.0, partition));
         // Remove the manifest first: without it, nobody takes the other files for a backup.
@@ -75,7 +75,7 @@ async fn write(cluster: &Cluster, dir: &Path) -> Result<(Manifest, Marks), Backu
     let mut marks = Marks::default();
     for partition in Partition::all() {
         let (copied, is_doubtful) = match copy_partition(cluster, dir, partition).await {
-            Err(BackupError::Unavailable { .. }) if are_all_suspect(cluster, partition).await => {
+            Err(BackupError::Unavailable { .. }) if are_all_replicas_suspect(cluster, partition).await => {
                 return Err(BackupError::Suspect { partition });
             }
             copied => copied?,
@@ -87,7 +87,7 @@ async fn write(cluster: &Cluster, dir: &Path) -> Result<(Manifest, Marks), Backu
     Ok((Manifest { cluster, partitions }, marks))
 }
 
-async fn are_all_suspect(cluster: &Cluster, partition: Partition) -> bool {
+async fn are_all_replicas_suspect(cluster: &Cluster, partition: Partition) -> bool {
     let replicas = cluster.layout().replicas(partition);
     for node in replicas {
         if cluster.suspects_old_values(node).await != Some(true) {
@@ -115,7 +115,7 @@ async fn copy_partition(
     loop {
         let mut has_begun = false;
         for node in nodes {
-            match copy(cluster, dir, (partition, applied), node, &mut has_begun).await? {
+            match copy_from_node(cluster, dir, (partition, applied), node, &mut has_begun).await? {
                 // Ask after the copy, because the node may have found damage while it was sending.
                 Ok(manifest) => match cluster.may_hold_old_values(node).await {
                     // Accept a doubtful copy only in the next round, after the other nodes have been tried.
@@ -129,7 +129,7 @@ async fn copy_partition(
                 Err(error) => attempts.record(node, error),
             }
         }
-        if has_begun && breaks < BREAKS_MAX {
+        if has_begun && breaks < INTERRUPTIONS_MAX {
             (backoff, breaks) = (Backoff::new(cluster.timeout()), breaks + 1);
         }
         backoff.wait().await;
@@ -163,7 +163,7 @@ async fn find_replicas(
 
 /// Copies the snapshot of one node, page by page. The inner error says why the node does not send it.
 /// `has_begun` is set when the node has sent a page.
-async fn copy(
+async fn copy_from_node(
     cluster: &Cluster,
     dir: &Path,
     (partition, applied): (Partition, Index),

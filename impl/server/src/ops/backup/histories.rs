@@ -18,7 +18,7 @@ struct Directory {
 impl Directory {
     /// Describes the directory `data`. Returns `None` if the node has no entry, and so adds nothing to a
     /// backup.
-    fn of(node: &StoppedNode, data: &Path) -> Result<Option<Directory>, OpenError> {
+    fn from_node(node: &StoppedNode, data: &Path) -> Result<Option<Directory>, OpenError> {
         let ends = node.last_entries();
         let Some(epoch) = ends.iter().map(|last| last.epoch).max() else {
             return Ok(None);
@@ -56,7 +56,7 @@ impl Directory {
 pub(super) fn check(nodes: &[(StoppedNode, &Path)]) -> Result<(), RecoverError> {
     let mut histories: Vec<Vec<Directory>> = Vec::new();
     for (node, data) in nodes {
-        let Some(directory) = Directory::of(node, data)? else {
+        let Some(directory) = Directory::from_node(node, data)? else {
             continue;
         };
         let is_its =

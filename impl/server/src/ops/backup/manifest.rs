@@ -107,7 +107,7 @@ pub(super) fn paths(dir: &Path) -> [PathBuf; 3] {
 }
 
 /// The content of a manifest's file.
-pub(super) struct Stored {
+pub(super) struct ManifestFile {
     pub manifest: Manifest,
     /// The version of the file's format: 1, or [`FORMAT`].
     pub format: u32,
@@ -130,7 +130,7 @@ impl Manifest {
 
     /// Returns a checksum of the initial state of a directory that is restored from this backup. `placement`
     /// is the checksum of the placement. The result always differs from the checksum of an empty directory.
-    pub(super) fn basis(&self, placement: u32) -> u32 {
+    pub(super) fn initial_state_checksum(&self, placement: u32) -> u32 {
         let basis = crc32c::crc32c_append(placement, self.body().as_bytes());
         basis.wrapping_add((basis == placement).into())
     }
@@ -165,12 +165,12 @@ impl Manifest {
 
     /// As [`Manifest::load`], but also accepts a partial backup, and returns its marks.
     pub fn load_partial(dir: &Path) -> Result<(Manifest, Marks), BackupError> {
-        Stored::load(dir).map(|stored| (stored.manifest, stored.marks))
+        ManifestFile::load(dir).map(|stored| (stored.manifest, stored.marks))
     }
 }
 
-impl Stored {
-    pub(super) fn load(dir: &Path) -> Result<Stored, BackupError> {
+impl ManifestFile {
+    pub(super) fn load(dir: &Path) -> Result<ManifestFile, BackupError> {
         let [complete, partial, _] = paths(dir);
         let file = if partial.exists() { partial } else { complete };
         let text = fs::read_to_string(&file).map_err(BackupError::io("read", &file))?;
@@ -208,7 +208,7 @@ impl Stored {
     }
 }
 
-fn parse(mut lines: Lines<'_>, format: u32) -> Option<Stored> {
+fn parse(mut lines: Lines<'_>, format: u32) -> Option<ManifestFile> {
     let cluster = lines.next()?.strip_prefix("cluster ")?.parse().ok()?;
     let partitions = lines
         .by_ref()
@@ -216,7 +216,7 @@ fn parse(mut lines: Lines<'_>, format: u32) -> Option<Stored> {
         .map(|line| parse_partition(line, format));
     let partitions = partitions.collect::<Option<Vec<_>>>()?;
     let is_complete = Partition::all().eq(partitions.iter().map(|of| of.partition));
-    is_complete.then_some(Stored {
+    is_complete.then_some(ManifestFile {
         manifest: Manifest { cluster, partitions },
         format,
         marks: Marks::parse(lines)?,

@@ -73,14 +73,18 @@ pub fn repartition<'a>(
 }
 
 /// As [`repartition`], for a backup of format 1 that has been verified.
-pub(super) fn format_1(backup: &Path, manifest: &Manifest, dir: &Path) -> Result<Manifest, BackupError> {
+pub(super) fn repartition_format_1(
+    backup: &Path,
+    manifest: &Manifest,
+    dir: &Path,
+) -> Result<Manifest, BackupError> {
     let items_of = |partition| {
         let (mut file, _) = Reader::open(backup, partition)?;
         let pages = iter::from_fn(move || file.page().transpose());
         Ok(pages.flat_map(|page| match page {
             Ok(items) => items
                 .iter()
-                .filter_map(|(key, row)| translate(backup, key, row))
+                .filter_map(|(key, row)| convert_format_1_item(backup, key, row))
                 .collect(),
             Err(error) => vec![Err(error)],
         }))
@@ -92,7 +96,7 @@ pub(super) fn format_1(backup: &Path, manifest: &Manifest, dir: &Path) -> Result
     repartition(manifest.cluster, newest.unwrap_or_default(), partitions, dir)
 }
 
-fn translate(backup: &Path, key: &[u8], row: &[u8]) -> Option<Item> {
+fn convert_format_1_item(backup: &Path, key: &[u8], row: &[u8]) -> Option<Item> {
     let row = row_of_format_3(key, row).map_err(|error| BackupError::damaged(backup, error));
     let item = |row: Bytes| (key.into(), row);
     row.map(|row| row.map(item)).transpose()

@@ -1,6 +1,6 @@
 //! Makes the data directory of a node from a backup.
 
-use super::manifest::{FORMAT, Stored};
+use super::manifest::{FORMAT, ManifestFile};
 use super::{BackupError, Manifest, PartitionManifest, files, repartition};
 use katakv_codec as codec;
 use katakv_core::{Base, Epoch, HardState, Record, Snapshot, SnapshotData};
@@ -55,7 +55,7 @@ pub fn restore_with(
     waits_for_all: bool,
 ) -> Result<Manifest, BackupError> {
     // Check the whole backup before writing anything.
-    let Stored { manifest, format, .. } = Stored::load(backup)?;
+    let ManifestFile { manifest, format, .. } = ManifestFile::load(backup)?;
     let manifest = verify_against(backup, manifest)?;
     if !data_dir::is_unused(data)? {
         return Err(BackupError::NotEmpty { dir: data.to_owned() });
@@ -63,13 +63,17 @@ pub fn restore_with(
     let is_former = format < FORMAT;
     let fill = |backup: &Path, manifest: Manifest| {
         write(backup, &manifest, data, config)?;
-        compare(&manifest, data, config)?;
+        compare_with_backup(&manifest, data, config)?;
         if waits_for_all {
             Driver::wait_for_all(data)?;
         }
         Ok(manifest)
     };
-    let origin = bootstrap_file::new_origin(manifest.basis(config.placement.checksum()), false, false);
+    let origin = bootstrap_file::new_origin(
+        manifest.initial_state_checksum(config.placement.checksum()),
+        false,
+        false,
+    );
     data_dir::make(data, &origin, || {
         if !is_former {
             return fill(backup, manifest);
@@ -77,7 +81,7 @@ pub fn restore_with(
         let converted = data.join("unfinished-backup");
         let remove = || directory::remove(&converted).map_err(BackupError::io("remove", &converted));
         remove()?;
-        let restored = repartition::format_1(backup, &manifest, &converted)
+        let restored = repartition::repartition_format_1(backup, &manifest, &converted)
             .and_then(|_| fill(&converted, verify(&converted)?));
         // Ignore an error: a leftover converted backup only takes space.
         let _ = remove();
@@ -92,7 +96,7 @@ fn write(backup: &Path, manifest: &Manifest, dir: &Path, config: DriverConfig) -
     let staging = stores.staging();
     let mut records = Vec::new();
     let jump = katakv_platform::rng().random_range(RESTORE_JUMP);
-    for expected in held(manifest, config) {
+    for expected in held_partitions(manifest, config) {
         let partition = expected.partition;
         let name = staging.begin();
         let epoch_history = files::read(backup, expected, |items| Ok(staging.put(partition, name, items)?))?;
@@ -120,10 +124,10 @@ fn write(backup: &Path, manifest: &Manifest, dir: &Path, config: DriverConfig) -
 }
 
 /// Opens the node as its first start will, and compares its data with the backup.
-fn compare(manifest: &Manifest, dir: &Path, config: DriverConfig) -> Result<(), BackupError> {
+fn compare_with_backup(manifest: &Manifest, dir: &Path, config: DriverConfig) -> Result<(), BackupError> {
     let (driver, _wal) = Driver::open(dir, config, &mut Vec::new())?;
     driver.stores().flush().map_err(OpenError::from)?;
-    for expected in held(manifest, config) {
+    for expected in held_partitions(manifest, config) {
         let partition = expected.partition;
         let snapshot = driver.stores().snapshot(partition);
         let mut found = PartitionManifest::new(partition, snapshot.applied());
@@ -138,7 +142,7 @@ fn compare(manifest: &Manifest, dir: &Path, config: DriverConfig) -> Result<(), 
 }
 
 /// The partitions of the backup that the node holds.
-fn held(manifest: &Manifest, config: DriverConfig) -> impl Iterator<Item = &PartitionManifest> {
+fn held_partitions(manifest: &Manifest, config: DriverConfig) -> impl Iterator<Item = &PartitionManifest> {
     let is_held = move |of: &&PartitionManifest| config.placement.holds(config.id, of.partition);
     manifest.partitions.iter().filter(is_held)
 }
@@ -167,14 +171,14 @@ mod tests {
             cluster: config.cluster,
             partitions: Partition::all().map(empty).collect(),
         };
-        compare(&manifest, dir.path(), config).unwrap();
+        compare_with_backup(&manifest, dir.path(), config).unwrap();
         manifest.partitions[3].add((b"k", b"v"));
         assert_eq!(
             (manifest.partitions[3].items, manifest.partitions[3].bytes),
             (1, 2)
         );
         let partition = Partition(3);
-        let compared = compare(&manifest, dir.path(), config);
+        let compared = compare_with_backup(&manifest, dir.path(), config);
         assert_matches!(compared, Err(BackupError::Mismatch { partition: found }) if found == partition);
     }
 }

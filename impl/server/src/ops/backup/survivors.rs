@@ -44,7 +44,7 @@ struct Candidate {
 }
 
 /// A log, and a store that it can continue.
-pub(super) struct Choice {
+pub(super) struct ChosenSource {
     pub node: NodeId,
     pub log: Recovery<ReplicaLog>,
     pub store: PartitionStore,
@@ -124,7 +124,7 @@ impl Survivors {
     ///
     /// # Errors
     /// Fails if only a damaged directory has the partition, or may have it.
-    pub(super) fn choose(&mut self, partition: Partition) -> Result<Option<Choice>, OpenError> {
+    pub(super) fn choose(&mut self, partition: Partition) -> Result<Option<ChosenSource>, OpenError> {
         let mut replicas = self.partitions.remove(&partition).unwrap_or_default();
         let heard = |layout: &Layout| (layout.changed_at(partition), layout.members(partition));
         for candidate in &mut replicas.logs {
@@ -132,19 +132,19 @@ impl Survivors {
         }
         let mut best = None;
         let mut damage = None;
-        let mut chosen: Option<Pair> = None;
+        let mut chosen: Option<LogAndStore> = None;
         let mut matching = None;
         while let Some(kept) = salvage(&Vec::from_iter(replicas.logs.iter().map(|log| log.survivor))) {
             let Candidate { survivor, log, store } = replicas.logs.remove(kept.place);
             best.get_or_insert((survivor.last, kept.has_writes_at));
-            let Some((place, trust)) = replicas.store_for(&log, store.as_ref().ok().copied()) else {
+            let Some((place, trust)) = replicas.best_store_for(&log, store.as_ref().ok().copied()) else {
                 damage = store.err().map(OpenError::from);
                 continue;
             };
             if trust < Trust::Unproven {
                 matching.get_or_insert((kept.node, survivor.last));
             }
-            let pair = Pair {
+            let pair = LogAndStore {
                 kept,
                 last: survivor.last,
                 log,
@@ -180,7 +180,7 @@ impl Survivors {
         // An unreadable directory has no committed entry that a quorum lacks.
         let is_in_doubt = self.has_left_out && has_writes_at != Some(AckLevel::Quorum);
         let (store, stores, trust) = replicas.stores.swap_remove(chosen.place);
-        Ok(Some(Choice {
+        Ok(Some(ChosenSource {
             node: chosen.kept.node,
             log: chosen.log,
             store,
@@ -193,7 +193,7 @@ impl Survivors {
 }
 
 /// A log, and the best store that it can continue.
-struct Pair {
+struct LogAndStore {
     kept: Salvage,
     last: EntryId,
     log: Recovery<ReplicaLog>,
@@ -202,10 +202,10 @@ struct Pair {
     trust: Trust,
 }
 
-impl Pair {
+impl LogAndStore {
     /// Whether to take this pair although the core prefers the log of `other`. A wrong checksum may be harmless, so
     /// it is no reason to give up writes that a quorum has acknowledged.
-    fn replaces(&self, other: &Pair) -> bool {
+    fn replaces(&self, other: &LogAndStore) -> bool {
         let has_quorum_writes = self.kept.has_writes_at == Some(AckLevel::Quorum);
         self.trust < other.trust
             && (self.last == other.last || other.trust == Trust::Unproven && has_quorum_writes)
@@ -216,7 +216,7 @@ impl Replicas {
     /// Returns the index and the trust of the most trusted store that `log` can continue. Among equals, the
     /// log's `own` store wins. Another node's store must not need a snapshot of that log, because the name of
     /// a snapshot is valid only on its own node.
-    fn store_for(&self, log: &Recovery<ReplicaLog>, own: Option<usize>) -> Option<(usize, Trust)> {
+    fn best_store_for(&self, log: &Recovery<ReplicaLog>, own: Option<usize>) -> Option<(usize, Trust)> {
         let compacted = log.state().1.compacted().index;
         let fits =
             |store: &PartitionStore| store.applied().index >= compacted && log.check_store(store).is_ok();

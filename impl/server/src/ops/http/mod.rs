@@ -52,7 +52,7 @@ const PAGE: &str = include_str!("page.html");
 const PAGE_POLICY: &str =
     "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; connect-src 'self'";
 
-const FOREIGN: &str = "the request is from another site, or for a host name that this server does not know. If the name is \
+const FOREIGN_REQUEST_TEXT: &str = "the request is from another site, or for a host name that this server does not know. If the name is \
     this server's, add it to `security.http_hosts` in the configuration";
 
 /// How old the reports of the nodes may be for `/status` and `/metrics`. `/stopz` always gets new ones.
@@ -60,7 +60,7 @@ const SURVEY_AGE_MAX: Duration = Duration::from_secs(1);
 /// How long `/metrics` waits for the nodes' reports. On a timeout it shows the previous failure tolerance.
 const SCRAPE_WAIT_MAX: Duration = Duration::from_millis(50);
 /// How long `/readyz` omits its "must not stop" warning after `why_needed` has found a stop to be safe.
-const REFUTED_FOR: Duration = Duration::from_secs(5);
+const STOP_WARNING_MUTED_FOR: Duration = Duration::from_secs(5);
 /// The longest wait that `/stopz?wait=SECONDS` accepts.
 const STOP_WAIT_SECONDS_MAX: u64 = 3600;
 /// How often a waiting `/stopz` request checks again whether the node may stop.
@@ -116,7 +116,7 @@ async fn serve(
     let asked_to_wait = OnceLock::new();
     let protection = OnceLock::new();
     let answer = service_fn(|request: Request<Incoming>| {
-        asked_to_wait.get_or_init(|| stop_wait(request.uri()).unwrap_or_default());
+        asked_to_wait.get_or_init(|| parse_stop_wait(request.uri()).unwrap_or_default());
         // Kubernetes stops a pod at once if the connection of its preStop hook breaks.
         if request.uri().path() == "/stopz"
             && let Place::Taken(share) = &place
@@ -129,7 +129,7 @@ async fn serve(
         let http_state = http_state.clone();
         async move {
             Ok::<_, Infallible>(match http_state.is_foreign(request.headers()) {
-                true => text(StatusCode::FORBIDDEN, FOREIGN),
+                true => text_response(StatusCode::FORBIDDEN, FOREIGN_REQUEST_TEXT),
                 false => http_state.answer(request.method(), request.uri()).await,
             })
         }
@@ -173,7 +173,7 @@ impl HttpState {
 
     /// Sets the host names that this server answers to, besides those of the nodes: the hosts of its `own`
     /// addresses, and those that the `security` settings name.
-    pub(crate) fn known_as<'a>(
+    pub(crate) fn with_host_names<'a>(
         self,
         own: impl IntoIterator<Item = &'a Address>,
         security: &'a SecuritySettings,
@@ -216,35 +216,37 @@ impl HttpState {
 
     async fn answer(&self, method: &Method, uri: &Uri) -> Response<Full<Bytes>> {
         if method != Method::GET {
-            return text(StatusCode::METHOD_NOT_ALLOWED, "only GET");
+            return text_response(StatusCode::METHOD_NOT_ALLOWED, "only GET");
         }
         match uri.path() {
             "/" => {
-                let page = with(
-                    text(StatusCode::OK, PAGE),
+                let page = with_header(
+                    text_response(StatusCode::OK, PAGE),
                     CONTENT_TYPE,
                     "text/html; charset=utf-8",
                 );
-                with(page, CONTENT_SECURITY_POLICY, PAGE_POLICY)
+                with_header(page, CONTENT_SECURITY_POLICY, PAGE_POLICY)
             }
             "/status" => self.status().await,
             "/metrics" => match self.metrics().await {
-                Some(metrics) => with(text(StatusCode::OK, metrics), CONTENT_TYPE, OPENMETRICS),
-                None => text(StatusCode::SERVICE_UNAVAILABLE, "the workers do not answer"),
+                Some(metrics) => {
+                    with_header(text_response(StatusCode::OK, metrics), CONTENT_TYPE, OPENMETRICS)
+                }
+                None => text_response(StatusCode::SERVICE_UNAVAILABLE, "the workers do not answer"),
             },
-            "/livez" => verdict(
+            "/livez" => probe_response(
                 self.node.as_ref().and_then(|(_, node)| node.why_not_alive()),
                 "alive",
             ),
-            "/readyz" => verdict(self.why_not_ready().await, self.ready_text().await),
-            "/stopz" => match stop_wait(uri) {
-                Some(wait) => verdict(self.why_needed(wait).await, "may stop"),
-                None => text(
+            "/readyz" => probe_response(self.why_not_ready().await, self.ready_text().await),
+            "/stopz" => match parse_stop_wait(uri) {
+                Some(wait) => probe_response(self.why_needed(wait).await, "may stop"),
+                None => text_response(
                     StatusCode::BAD_REQUEST,
                     format!("`wait` takes whole seconds up to {STOP_WAIT_SECONDS_MAX}, as in /stopz?wait=60"),
                 ),
             },
-            _ => text(
+            _ => text_response(
                 StatusCode::NOT_FOUND,
                 "there are /, /status, /metrics, /livez, /readyz and /stopz",
             ),
@@ -263,7 +265,7 @@ impl HttpState {
             None => "router".into(),
         };
         json["bounds"] = self.bounds.counts().collect();
-        as_json(json.to_string())
+        json_response(json.to_string())
     }
 
     async fn metrics(&self) -> Option<String> {
@@ -272,7 +274,7 @@ impl HttpState {
         };
         node.metrics.certificate_expiry.set(self.credentials.as_ref());
         let tolerance = node.metrics.failure_tolerance.clone();
-        if self.unfit_peer().is_some() {
+        if self.describe_unfit_peer().is_some() {
             tolerance.set(0);
         } else {
             // The task outlives a timeout, so that the next scrape gets its result.
@@ -286,22 +288,24 @@ impl HttpState {
         node.metrics().await
     }
 
-    fn unfit_peer(&self) -> Option<String> {
+    fn describe_unfit_peer(&self) -> Option<String> {
         let (own, node) = self.node.as_ref()?;
-        node.unfit_peer(*own, &self.cluster.layout())
+        node.describe_unfit_peer(*own, &self.cluster.layout())
     }
 
     /// The body of `/readyz` for a ready process. If a peer is sick or silent, the text warns against
     /// stopping this node, unless `why_needed` has just found a stop to be safe. `why_needed` asks all nodes,
     /// which is too slow for a probe, so it runs in the background and the next probe uses its result.
     async fn ready_text(&self) -> String {
-        let Some(warning) = self.unfit_peer() else {
+        let Some(warning) = self.describe_unfit_peer() else {
             return "ready".to_owned();
         };
         let http_state = self.clone();
         tokio::spawn(async move { http_state.why_needed(Duration::ZERO).await });
         match &*self.refuted.lock().await {
-            Some((refuted, at)) if *refuted == warning && at.elapsed() < REFUTED_FOR => "ready".to_owned(),
+            Some((refuted, at)) if *refuted == warning && at.elapsed() < STOP_WARNING_MUTED_FOR => {
+                "ready".to_owned()
+            }
             _ => format!("ready, and must not stop: {warning}"),
         }
     }
@@ -312,7 +316,7 @@ impl HttpState {
         let (own, _) = self.node.as_ref()?;
         let deadline = Instant::now() + wait;
         loop {
-            let warning = self.unfit_peer();
+            let warning = self.describe_unfit_peer();
             let survey = self.survey.get(&self.cluster, Duration::ZERO).await;
             let why = survey.reports().why_needed(*own, &self.cluster.layout());
             *self.refuted.lock().await = warning.zip(why.is_none().then(Instant::now));
@@ -332,7 +336,7 @@ impl HttpState {
 }
 
 /// Parses `/stopz?wait=SECONDS`: how long to wait until the node may stop. `None` if the value is invalid.
-fn stop_wait(uri: &Uri) -> Option<Duration> {
+fn parse_stop_wait(uri: &Uri) -> Option<Duration> {
     let mut parameters = uri.query().unwrap_or_default().split('&');
     let wait = parameters.find_map(|parameter| parameter.strip_prefix("wait="));
     let seconds = wait.unwrap_or("0").trim_end_matches('s').parse().ok()?;
@@ -340,14 +344,14 @@ fn stop_wait(uri: &Uri) -> Option<Duration> {
 }
 
 /// Builds the response to a probe: 200 with the text `yes`, or 503 with the reason `why_not`.
-fn verdict(why_not: Option<String>, yes: impl Into<String>) -> Response<Full<Bytes>> {
+fn probe_response(why_not: Option<String>, yes: impl Into<String>) -> Response<Full<Bytes>> {
     match why_not {
-        None => text(StatusCode::OK, yes),
-        Some(why) => text(StatusCode::SERVICE_UNAVAILABLE, why),
+        None => text_response(StatusCode::OK, yes),
+        Some(why) => text_response(StatusCode::SERVICE_UNAVAILABLE, why),
     }
 }
 
-fn text(status: StatusCode, body: impl Into<String>) -> Response<Full<Bytes>> {
+fn text_response(status: StatusCode, body: impl Into<String>) -> Response<Full<Bytes>> {
     let mut body = body.into();
     if !body.ends_with('\n') {
         body.push('\n');
@@ -357,11 +361,15 @@ fn text(status: StatusCode, body: impl Into<String>) -> Response<Full<Bytes>> {
     response
 }
 
-fn as_json(json: String) -> Response<Full<Bytes>> {
-    with(text(StatusCode::OK, json), CONTENT_TYPE, "application/json")
+fn json_response(json: String) -> Response<Full<Bytes>> {
+    with_header(
+        text_response(StatusCode::OK, json),
+        CONTENT_TYPE,
+        "application/json",
+    )
 }
 
-fn with(
+fn with_header(
     mut response: Response<Full<Bytes>>,
     header: HeaderName,
     value: &'static str,

@@ -78,7 +78,7 @@ async fn only_a_configured_name_is_answered_unless_tls_has_checked_it() {
         cluster: Cluster::new(Nodes::new(nodes.into(), None).unwrap(), ClientOptions::default()),
         ..node_alone()
             .0
-            .known_as(&["own.example.com:1".parse().unwrap()], &security)
+            .with_host_names(&["own.example.com:1".parse().unwrap()], &security)
     };
     let secure = HttpState {
         credentials: Credentials::open(dir.path().join("node0")).ok(),

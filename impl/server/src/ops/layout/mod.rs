@@ -19,12 +19,12 @@ pub async fn run(client: Client, command: Command, options: Options<'_>) -> Resu
     boxed(client, command, options).await
 }
 
-/// Boxes the future of [`carry_out`], so that it is compiled only in this crate.
+/// Boxes the future of [`run_command`], so that it is compiled only in this crate.
 fn boxed(client: Client, command: Command, options: Options<'_>) -> BoxFuture<'_, Result<(), Failure>> {
-    Box::pin(carry_out(client, command, options))
+    Box::pin(run_command(client, command, options))
 }
 
-async fn carry_out(client: Client, command: Command, options: Options<'_>) -> Result<(), Failure> {
+async fn run_command(client: Client, command: Command, options: Options<'_>) -> Result<(), Failure> {
     let absent = match command {
         Command::Remove(node)
         | Command::Replace { node, .. }
@@ -42,7 +42,7 @@ async fn carry_out(client: Client, command: Command, options: Options<'_>) -> Re
             let added = work.add(address, redis).await?;
             if balance {
                 work.wait_for(added).await?;
-                work.carry_out(Plan::to_balance(&work.seen.layout)).await?;
+                work.execute_plan(Plan::to_balance(&work.seen.layout)).await?;
             }
         }
         Command::Readdress { node, address, redis } => work.readdress(node, address, redis).await?,
@@ -67,17 +67,17 @@ async fn carry_out(client: Client, command: Command, options: Options<'_>) -> Re
             work.retire(node, Some(heir)).await?;
         }
         Command::Move(wanted) => {
-            work.carry_out(Plan::to_move(&work.seen.layout, wanted).map_err(Refused)?)
+            work.execute_plan(Plan::to_move(&work.seen.layout, wanted).map_err(Refused)?)
                 .await?;
             work.show_members(wanted.partition);
         }
         Command::Undo(partition) => {
-            work.undo(partition).await?;
+            work.undo_move(partition).await?;
             work.show_members(partition);
         }
         Command::Balance => match Plan::to_balance(&work.seen.layout) {
             plan if plan.moves.is_empty() => (options.result)("the partitions are spread evenly".into()),
-            plan => work.carry_out(plan).await?,
+            plan => work.execute_plan(plan).await?,
         },
     }
     Ok(())

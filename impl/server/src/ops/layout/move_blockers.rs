@@ -7,7 +7,7 @@ use katakv_policy::health::HealthFault;
 use katakv_wire::placement::{Layout, Plan, PlannedMove};
 use katakv_wire::wire::{ClusterStatus, ClusterVersions, HealthReport, Status};
 
-pub(super) struct Seen {
+pub(super) struct ObservedCluster {
     /// The layout after the steps so far. In a dry run, it includes the node that would be added.
     pub(super) layout: Layout,
     pub(super) status: ClusterStatus,
@@ -17,9 +17,9 @@ pub(super) struct Seen {
     pub(super) awaited: Option<NodeId>,
 }
 
-impl Seen {
-    pub(super) fn new(layout: Layout) -> Seen {
-        Seen {
+impl ObservedCluster {
+    pub(super) fn new(layout: Layout) -> ObservedCluster {
+        ObservedCluster {
             layout,
             status: ClusterStatus::default(),
             health_reports: Vec::new(),
@@ -83,7 +83,7 @@ impl Seen {
     }
 
     /// Returns the reason why the move cannot be made now, if there is one.
-    pub(super) fn why_not(&self, PlannedMove { partition, to, .. }: PlannedMove) -> Option<String> {
+    pub(super) fn why_move_blocked(&self, PlannedMove { partition, to, .. }: PlannedMove) -> Option<String> {
         let is_silent = self.status_of(to).is_none() && self.awaited != Some(to);
         let silent = || {
             format!(
@@ -97,7 +97,10 @@ impl Seen {
     }
 
     pub(super) fn check(&self, plan: &Plan) -> Result<(), Failure> {
-        let why = plan.moves.iter().find_map(|planned| self.why_not(*planned));
+        let why = plan
+            .moves
+            .iter()
+            .find_map(|planned| self.why_move_blocked(*planned));
         why.map_or(Ok(()), |why| Err(Refused(why)))
     }
 

@@ -3,7 +3,7 @@
 
 use super::command::Failure::{self, Refused};
 use super::command::Options;
-use super::move_blockers::Seen;
+use super::move_blockers::ObservedCluster;
 use crate::ops::status::size;
 use katakv_client::client::{Client, Error, LayoutChange};
 use katakv_core::{NodeId, Partition};
@@ -20,21 +20,21 @@ const PAUSE_MIN: Duration = Duration::from_millis(5);
 const PAUSE_MAX: Duration = Duration::from_millis(200);
 
 /// How often progress is shown.
-const SHOWN_EVERY: Duration = Duration::from_secs(2);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 
 /// For how long a step may be stuck before the command gives up, unless the client's timeout is longer.
 const STUCK_MAX: Duration = Duration::from_secs(20);
 
 /// How long running nodes may take to connect to each other.
-const CONNECTS_WITHIN: Duration = Duration::from_secs(5);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long a node that holds nothing any more gets to remove its data, before it is removed from the cluster.
-const CLEANS_UP_WITHIN: Duration = Duration::from_secs(5);
+const CLEANUP_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(super) struct Work<'a> {
     options: Options<'a>,
     client: Client,
-    pub(super) seen: Seen,
+    pub(super) seen: ObservedCluster,
     /// The node that the command removes, replaces, readdresses or moves a replica from. It need not answer.
     absent: Option<NodeId>,
     /// Whether this command has finished the nodes' upgrade.
@@ -58,7 +58,7 @@ impl<'a> Work<'a> {
         let mut work = Work {
             options,
             client,
-            seen: Seen::new(layout),
+            seen: ObservedCluster::new(layout),
             absent,
             has_upgraded: false,
         };
@@ -87,7 +87,7 @@ impl<'a> Work<'a> {
             address: address.clone(),
             redis: redis.clone(),
         };
-        self.change_list(change, |list| list.add(address.clone(), redis.clone()))
+        self.change_node_list(change, |list| list.add(address.clone(), redis.clone()))
             .await?;
         let node = self.seen.layout.node_at(&address).expect("it was waited for");
         if self.options.dry_run {
@@ -136,7 +136,7 @@ impl<'a> Work<'a> {
             address: address.clone(),
             redis: redis.clone(),
         };
-        self.change_list(change, rule).await?;
+        self.change_node_list(change, rule).await?;
         (self.options.result)(format!("{node} is at {address}"));
         (self.options.note)(format!(
             "Restart {node} if it does not listen there yet. If it is down now, start it once with --listen {address}"
@@ -146,7 +146,7 @@ impl<'a> Work<'a> {
 
     /// Requests `change` until `rule` would no longer alter the node list. A dry run only applies the rule to
     /// its own copy of the list.
-    async fn change_list(
+    async fn change_node_list(
         &mut self,
         change: LayoutChange,
         rule: impl Fn(&mut NodeList<Address>) -> Result<(), String>,
@@ -154,7 +154,7 @@ impl<'a> Work<'a> {
         match self.options.dry_run {
             true => rule(self.seen.layout.imagine()).map_err(Refused),
             false => {
-                self.make(change, |layout| layout.list().next(&rule) == Ok(None))
+                self.make_change(change, |layout| layout.list().next(&rule) == Ok(None))
                     .await
             }
         }
@@ -164,7 +164,7 @@ impl<'a> Work<'a> {
     pub(super) async fn retire(&mut self, node: NodeId, heir: Option<NodeId>) -> Result<(), Failure> {
         // Check all moves first, so that an impossible request does not leave the node marked as leaving.
         for planned in self.seen.plan_to_empty(node, heir)?.moves {
-            self.wait_until_spared(planned).await?;
+            self.wait_until_replica_unneeded(planned).await?;
         }
         if !self.options.dry_run {
             let is_noted = |layout: &Layout| {
@@ -173,10 +173,10 @@ impl<'a> Work<'a> {
                     && Partition::all().all(|partition| layout.noted(partition).1 == marks.version)
             };
             // A partition without a leader need not hold up the moves of the others. The removal waits for it.
-            self.try_for(SHOWN_EVERY, &LayoutChange::Leave(node), is_noted)
+            self.try_for(PROGRESS_INTERVAL, &LayoutChange::Leave(node), is_noted)
                 .await?;
         }
-        self.carry_out(self.seen.plan_to_empty(node, heir)?).await?;
+        self.execute_plan(self.seen.plan_to_empty(node, heir)?).await?;
         self.remove(node).await
     }
 
@@ -194,7 +194,7 @@ impl<'a> Work<'a> {
         self.seen.awaited = self.options.dry_run.then_some(node);
         let mut shown = Instant::now();
         while !self.options.dry_run && self.seen.status_of(node).is_none() {
-            if shown.elapsed() > 5 * SHOWN_EVERY {
+            if shown.elapsed() > 5 * PROGRESS_INTERVAL {
                 shown = Instant::now();
                 (self.options.note)(format!("waiting until {node} runs"));
             }
@@ -207,14 +207,14 @@ impl<'a> Work<'a> {
         Ok(())
     }
 
-    pub(super) async fn carry_out(&mut self, plan: Plan) -> Result<(), Failure> {
+    pub(super) async fn execute_plan(&mut self, plan: Plan) -> Result<(), Failure> {
         self.seen.check(&plan)?;
         for partition in plan.undone {
-            self.undo(partition).await?;
+            self.undo_move(partition).await?;
         }
         for (done, planned) in plan.moves.iter().enumerate() {
             let began = Instant::now();
-            self.wait_until_spared(*planned).await?;
+            self.wait_until_replica_unneeded(*planned).await?;
             if self.options.dry_run {
                 (self.options.result)(format!("would move {planned}"));
                 continue;
@@ -229,10 +229,10 @@ impl<'a> Work<'a> {
     }
 
     /// Waits until the partition can do without the replica that leaves. A new node needs a moment to connect.
-    async fn wait_until_spared(&mut self, planned: PlannedMove) -> Result<(), Failure> {
+    async fn wait_until_replica_unneeded(&mut self, planned: PlannedMove) -> Result<(), Failure> {
         let began = Instant::now();
         while let Some(why) = self.seen.why_needed(planned) {
-            if began.elapsed() >= CONNECTS_WITHIN {
+            if began.elapsed() >= CONNECT_TIMEOUT {
                 return Err(Refused(why));
             }
             sleep(PAUSE_MAX).await;
@@ -254,10 +254,10 @@ impl<'a> Work<'a> {
             |layout: &Layout| layout.members(partition).moving.is_none() && layout.holds(to, partition);
         let began = Instant::now();
         let mut was_possible = began;
-        while !self.try_for(SHOWN_EVERY, &change, is_done).await? {
+        while !self.try_for(PROGRESS_INTERVAL, &change, is_done).await? {
             self.refresh().await?;
             let seconds = began.elapsed().as_secs();
-            match (self.seen.why_not(planned), self.seen.status_of(to)) {
+            match (self.seen.why_move_blocked(planned), self.seen.status_of(to)) {
                 (None, Some(Status { disk_usage, .. })) => {
                     was_possible = Instant::now();
                     let bytes = size(disk_usage.wal + disk_usage.store);
@@ -283,7 +283,7 @@ impl<'a> Work<'a> {
         Ok(())
     }
 
-    pub(super) async fn undo(&mut self, partition: Partition) -> Result<(), Failure> {
+    pub(super) async fn undo_move(&mut self, partition: Partition) -> Result<(), Failure> {
         let is_done = |layout: &Layout| layout.members(partition).moving.is_none();
         if is_done(&self.seen.layout) {
             (self.options.result)(format!("{partition} does not move"));
@@ -292,7 +292,7 @@ impl<'a> Work<'a> {
             (self.options.result)(format!("would undo the move of {partition}"));
             return Ok(());
         }
-        self.make(LayoutChange::Undo(partition), is_done).await?;
+        self.make_change(LayoutChange::Undo(partition), is_done).await?;
         (self.options.result)(format!("the move of {partition} has ended"));
         Ok(())
     }
@@ -303,9 +303,9 @@ impl<'a> Work<'a> {
             (self.options.result)(format!("would remove {node}"));
             return Ok(());
         }
-        let cleaned_up = timeout(CLEANS_UP_WITHIN, self.wait_until_empty(node)).await;
+        let cleaned_up = timeout(CLEANUP_TIMEOUT, self.wait_until_empty(node)).await;
         cleaned_up.unwrap_or(Ok(()))?;
-        self.make(LayoutChange::Remove(node), |layout| layout.is_removed(node))
+        self.make_change(LayoutChange::Remove(node), |layout| layout.is_removed(node))
             .await?;
         (self.options.result)(format!("{node} is removed"));
         Ok(())
@@ -327,7 +327,11 @@ impl<'a> Work<'a> {
         }
     }
 
-    async fn make(&mut self, change: LayoutChange, is_done: impl Fn(&Layout) -> bool) -> Result<(), Failure> {
+    async fn make_change(
+        &mut self,
+        change: LayoutChange,
+        is_done: impl Fn(&Layout) -> bool,
+    ) -> Result<(), Failure> {
         match self.try_for(self.stuck_max(), &change, is_done).await? {
             true => Ok(()),
             false => Err(Failure::OutcomeUnknown("the change is not committed so far: a partition may have no leader. See `katakv status`, and run the command again".into(),

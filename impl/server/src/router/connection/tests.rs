@@ -34,10 +34,10 @@ impl Service for SlowNode {
         let reply = self.reply.clone();
         tasks.spawn(async move {
             if room.is_err() {
-                return permit.send(response(Refusal::Busy.into()), busy);
+                return permit.send(response(Refusal::Busy.into()), busy_reply);
             }
             sleep(READ_TAKES).await;
-            permit.send(reply, busy);
+            permit.send(reply, busy_reply);
         });
     }
 

@@ -30,7 +30,7 @@ fn work(dry_run: bool, states: &str) -> Work<'static> {
     };
     let (nodes, failures) = ((0..).zip(states.chars()).map(status).collect(), Vec::new());
     let nobody = [SocketAddr::from(([127, 0, 0, 1], 1)); 3];
-    let mut seen = Seen::new(Layout::of(&nobody.into()));
+    let mut seen = ObservedCluster::new(Layout::of(&nobody.into()));
     seen.status = ClusterStatus { nodes, failures };
     for (node, state) in (0..).zip(states.chars()) {
         let fault = (state == 's').then_some(HealthFault::DiskIsFull);
@@ -104,11 +104,11 @@ async fn a_move_needs_a_majority_that_counts_and_a_joining_replica_that_answers_
         ("r+-+", ": n0 and n2 do not", false),
     ] {
         let mut work = work(true, states);
-        let found = format!("{:?}", work.seen.why_not(MOVE));
+        let found = format!("{:?}", work.seen.why_move_blocked(MOVE));
         assert!(found.contains(why), "{states}: {found}");
         assert_eq!(work.seen.check_majorities(MOVE.from).is_ok(), has_majority);
         work.wait_for(MOVE.to).await.unwrap();
-        assert_eq!(work.seen.why_not(MOVE).is_none(), has_majority);
+        assert_eq!(work.seen.why_move_blocked(MOVE).is_none(), has_majority);
     }
 }
 
