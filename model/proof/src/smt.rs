@@ -33,7 +33,8 @@ pub(super) struct Writer<'a> {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum When {
     Before,
-    /// Before the action, with its parameters bound to the constants `$a`, `$x` and so on.
+    /// The formula is about the state in which the action begins. The action's parameters are
+    /// the constants `$a`, `$x` and so on.
     InAction,
     After,
 }

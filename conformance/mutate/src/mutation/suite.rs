@@ -42,7 +42,7 @@ pub struct Suite {
 #[derive(Default)]
 struct Test {
     program: PathBuf,
-    /// One, or all that the program has generated.
+    /// The test's name, or the names of all generated tests of its program.
     names: Vec<String>,
     /// How long it takes without a mistake.
     takes: Duration,

@@ -33,8 +33,9 @@ pub(crate) fn split_token(words: &[Bytes]) -> Option<(&Bytes, &[Bytes])> {
     (is_with && !inner.is_empty()).then_some((token, inner))
 }
 
-/// Whether a command is about the connection's transaction, and returns any token unchanged. If `MULTI` were
-/// refused, the commands after it in a pipeline would run outside of their transaction.
+/// Whether a command only controls the connection's transaction, as `MULTI` does. `KATAKV WITH` runs such a
+/// command without checking the client's token, and returns that token unchanged. If a bad token made `MULTI`
+/// fail, the commands after it in a pipeline would run outside of their transaction.
 pub(crate) fn ignores_token(command: &Command) -> bool {
     matches!(command.name, "MULTI" | "DISCARD" | "UNWATCH")
 }

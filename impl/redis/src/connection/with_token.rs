@@ -1,4 +1,4 @@
-//! Executes `KATAKV WITH token command ...`, if the command does not run together with its neighbours.
+//! Executes `KATAKV WITH token command ...`, unless the command is batched with others of its pipeline.
 //!
 //! The answer is a pair: the command's reply, which may be an error such as `LOST`, and the new token. A
 //! request that cannot begin gets a plain error instead, so that client libraries see `MOVED` and `NOAUTH`.

@@ -256,8 +256,8 @@ fn sent_reads(state: &State) -> u8 {
 }
 
 /// Whether `action` keeps to the order of `takes_turns`: the first client writes once in each of two epochs,
-/// the second client reads in a later epoch, and then it gets the token. Without this order, a search would
-/// need millions of states to reach that merge.
+/// the second client reads in a later epoch, and then it merges the first one's token into its own. Without
+/// this order, a search would need millions of states to reach that merge.
 fn leads_to_merge(state: &State, first: &Client, second: &Client, action: &Action) -> bool {
     let is_later = |at: EntryId| first.in_doubt.is_some() && at.epoch > first.seen.epoch;
     match *action {

@@ -210,7 +210,8 @@ impl Bootstrap {
         }
     }
 
-    /// This node, and the peers of the placement that are pending with the same basis, or are empty.
+    /// The nodes that may take part in a bootstrap: this one, and each peer of the placement that is empty, or
+    /// that waits for a bootstrap with the same configuration.
     fn candidates<'a>(&'a self, own: &'a Pending) -> BTreeMap<NodeId, &'a Pending> {
         let candidate = |node: NodeId| {
             let pending = if node == self.participant.own {

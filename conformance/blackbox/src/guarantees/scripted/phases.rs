@@ -40,7 +40,7 @@ struct Swarm {
     loss: f64,
     /// The probability that one disk is slower than the network for a phase.
     slow_disk: f64,
-    /// The probability that a message misses a wave.
+    /// The probability that a message is left out of a round of deliveries, and so arrives later.
     delay: f64,
     /// The probability of an event between the first delivery of a kind of message and the receiver's sync.
     race: f64,
