@@ -25,9 +25,9 @@ protocol code. Below its tables, each part says what it has checked and what cam
 
 const NEXT_STEPS: &str = "\
 Try next:
-  cargo run --bin katakv-model -- explore --mutant vote-not-persisted               # watch a bug happen
-  cargo run --bin katakv-model -- find crash-and-failover 'n0.commit < n1.commit'   # ask your own question
-  cargo run -- test -- python3 conformance/examples/node/node.py                    # test your own node
+  cargo run --bin katakv-model -- explore --mutant vote-not-persisted              # watch a bug
+  cargo run --bin katakv-model -- find crash-and-failover 'n0.commit < n1.commit'  # ask a question
+  cargo run -- test -- python3 conformance/examples/node/node.py                   # test your node
 ";
 
 /// One line for a part that has passed. A failure, or any part if `is_verbose`, gets its whole text and an explanation.

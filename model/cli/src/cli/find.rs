@@ -25,7 +25,7 @@ use std::time::Instant;
 #[derive(clap::Args)]
 #[command(after_help = "\
 Examples:
-  katakv-model find crash-and-failover 'n1.role == \"leader\" && n0.commit > n1.commit'
+  katakv-model find takeover 'n1.role == \"leader\" && n0.commit > n1.commit'
   katakv-model find takeover 'a session gets LOST' -o lost.trace        a witness, saved as a trace
   katakv-model find window 'a full window slides'                       a scenario's milestones
   katakv-model find tiny --with crashes=1 'acks.exists(a, a.copies < 2)'
