@@ -18,13 +18,13 @@ use crate::moves::members::Moves;
 use crate::rebuild::RebuildState;
 use crate::rebuild::rollback_check::RollbackCheck;
 use crate::sync_queue::SyncQueue;
+use crate::vocabulary::ids::rename_keys;
 use crate::{
     Config, EntryId, Epoch, HardState, Index, Leadership, Log, MemLog, MemStore, Membership, Message, NodeId,
     PeerClaim, Progress, Role, Snapshot, SnapshotData, Store,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::mem;
 
 /// One replica of one partition.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -271,12 +271,4 @@ impl<L: Log, S: Store> Node<L, S> {
             "no entry is of a later epoch than the replica"
         );
     }
-}
-
-/// Renames the peers of a table.
-pub(crate) fn rename_keys<T>(table: &mut BTreeMap<NodeId, T>, name: impl Fn(NodeId) -> NodeId) {
-    *table = mem::take(table)
-        .into_iter()
-        .map(|(peer, row)| (name(peer), row))
-        .collect();
 }

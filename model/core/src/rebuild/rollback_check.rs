@@ -28,8 +28,8 @@
 //! caller ensures that with `katakv_policy::incarnation`.
 
 use crate::election::campaign::insert;
-use crate::node::rename_keys;
 use crate::step::Step;
+use crate::vocabulary::ids::rename_keys;
 use crate::{
     Branch, Config, EntryId, EpochHistory, HardState, Legacy, Log, Members, Message, Node, NodeId, PeerClaim,
     Rules, Store, Timer,

@@ -1,8 +1,9 @@
 //! Ids and positions. They are newtypes, so that nobody passes an epoch for an index.
 
 use serde::{Deserialize, Serialize};
-use std::fmt;
+use std::collections::BTreeMap;
 use std::str::FromStr;
+use std::{fmt, mem};
 
 /// How many partitions a cluster has. It never changes, so neither does a key's partition.
 pub const PARTITIONS: u8 = 10;
@@ -155,6 +156,14 @@ impl FromStr for EntryId {
         let (epoch, index) = numbers.ok_or(InvalidId("an entry looks like e2:7"))?;
         Ok(EntryId::new(Epoch(epoch), Index(index)))
     }
+}
+
+/// Renames the peers of a table.
+pub(crate) fn rename_keys<T>(table: &mut BTreeMap<NodeId, T>, name: impl Fn(NodeId) -> NodeId) {
+    *table = mem::take(table)
+        .into_iter()
+        .map(|(peer, row)| (name(peer), row))
+        .collect();
 }
 
 #[cfg(test)]
