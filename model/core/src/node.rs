@@ -39,14 +39,12 @@ pub struct Node<L, S> {
     /// A leader's snapshot that is not durable yet. The log already begins after the snapshot's last entry.
     pub(crate) staged: Option<Snapshot>,
     /// Present from a restart until the replica knows what it had promised its peers.
-    #[serde(rename = "recall")]
     pub(crate) rollback_check: Option<RollbackCheck>,
     /// What each peer has claimed to this replica, for that peer's next rollback check.
     pub(crate) claims: BTreeMap<NodeId, PeerClaim>,
     /// The state of membership changes.
     pub(crate) moves: Moves,
     /// The next rebuild id, and whether votes name their log. The caller sets both after each start.
-    #[serde(rename = "lives")]
     pub(crate) rebuild: RebuildState,
 }
 

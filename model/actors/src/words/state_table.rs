@@ -324,10 +324,10 @@ mod tests {
         let state = cluster.initial();
         let node = serde_json::to_value(state.replicas()[0].node()).expect("a node is JSON");
         for (part, shown) in [
-            // `config` and `lives` (the `RebuildState`) are what the replica was given at its start.
+            // `config` and `rebuild` are what the replica was given at its start.
             (
                 "",
-                "commit config hard lives log moves promises recall role staged store sync_queue",
+                "claims commit config hard log moves rebuild role rollback_check staged store sync_queue",
             ),
             ("/hard", "epoch membership vote"),
             ("/sync_queue", "durable held in_flight"),

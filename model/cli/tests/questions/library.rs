@@ -194,7 +194,7 @@ fn symmetry_hides_no_violation_by_rules_that_name_a_node() {
 }
 
 #[test]
-#[should_panic(expected = "change the scope first")]
+#[should_panic(expected = "change the scope before you make the cluster")]
 fn a_new_scope_switches_no_reduction_on_unnoticed() {
     let mut cluster = model(Scope::BASE, FavoursOne).unwrap();
     cluster.scope = Scope::BASE;

@@ -16,7 +16,6 @@ pub(crate) struct Moves {
     groups: Vec<Arc<Group>>,
     /// The group that has removed this replica, until the record of the removal is synced and the data is
     /// deleted.
-    #[serde(rename = "vacating")]
     pub(crate) emptying: Option<Arc<Group>>,
 }
 

@@ -50,7 +50,6 @@ pub(crate) struct RebuildState {
     pub(crate) names_votes: bool,
     /// Whether the replica's data directory is a bootstrap member, so that an empty disk is no sign of a lost
     /// one.
-    #[serde(rename = "is_founder")]
     pub(crate) is_bootstrap_member: bool,
     /// The earliest epoch in which the replica campaigns.
     pub(crate) first_epoch: Epoch,

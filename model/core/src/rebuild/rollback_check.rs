@@ -70,7 +70,6 @@ pub(crate) struct RollbackCheck {
     /// How many election timeouts have counted towards the wait for silent peers.
     pub(crate) attempts: u32,
     /// The peers that have answered as members, sorted by id.
-    #[serde(rename = "witnesses")]
     pub(crate) responders: Vec<NodeId>,
     /// The end of the freshest log that an answer has named, with the members of that log.
     pub(crate) freshest: Option<(EntryId, Members)>,
