@@ -247,7 +247,7 @@ PARTS = (
     ),
     Part(
         "recipes",
-        "the worked changes of CONTRIBUTING.md: a counterexample, a fix and a replay",
+        "the worked changes of the manual: a counterexample, a fix and a replay",
         "computing",
         (".ci/recipes",),
         paths=r"conformance/recipes/|model/core/src/replication/leader\.rs|model/actors/src/properties/(mod|subjects)\.rs",
