@@ -298,7 +298,7 @@ impl Operator {
                 .ok()
                 .filter(Node::is_admitted)?;
             let cluster = Cluster {
-                promised: node.promise(),
+                promised: node.claim(),
                 counts_on_directory: true,
                 ..told.last()?.1.clone()
             };
