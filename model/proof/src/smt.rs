@@ -113,7 +113,7 @@ impl<'a> Writer<'a> {
         action.map_or(&[], |action| &action.lemmas)
     }
 
-    /// Those of `formulas` that mention a symbol which the action changes. The action cannot affect the
+    /// The `formulas` that mention a symbol which the action changes. The action cannot affect the
     /// others.
     pub(super) fn affected_formulas(self, formulas: &'a [Formula]) -> Vec<&'a Formula> {
         let changes =

@@ -7,17 +7,19 @@
 use crate::step::Step;
 use crate::{EntryId, Index, Legacy, Log, Message, Node, NodeId, PeerClaim, Rules, Store};
 
+impl<L, S> Node<L, S> {
+    /// What `peer` has claimed, as far as this replica has recorded it.
+    pub fn claim_of(&self, peer: NodeId) -> PeerClaim {
+        self.claims.get(&peer).copied().unwrap_or_default()
+    }
+}
+
 impl<L: Log, S> Node<L, S> {
     /// If this replica leads: the last entry that it counts as being on the disk of `peer`, if there is one.
     fn last_matched_entry(&self, peer: NodeId) -> Option<EntryId> {
         let matched = self.progress_of(peer)?.matched;
         let epoch = self.log.epoch_at(matched)?;
         (matched > Index::ZERO).then(|| EntryId::new(epoch, matched))
-    }
-
-    /// What `peer` has claimed, as far as this replica has recorded it.
-    pub fn claim_of(&self, peer: NodeId) -> PeerClaim {
-        self.claims.get(&peer).copied().unwrap_or_default()
     }
 
     /// The claim that this replica reports if `peer` begins a rollback check now. A leader adds the entries

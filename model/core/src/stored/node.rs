@@ -61,7 +61,7 @@ impl<'a, L, S> Stored<&'a L, &'a S> {
             },
             staged: node.staged.clone(),
             recall,
-            promises: peers.map(|peer| node.claims.get(&peer).copied().unwrap_or_default()),
+            promises: peers.map(|peer| node.claim_of(peer)),
         }
     }
 }
